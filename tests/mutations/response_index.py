@@ -133,7 +133,7 @@ def found_but_not_returned(swap: Swap) -> None:
 
     def untold(view: Any, batches: Any, **rest: Any) -> Any:
         folded = fold_page(view, batches, **rest)
-        if not isinstance(folded, fold.Folded):
+        if not isinstance(folded, fold.FoldedPage):
             return folded
         return folded._replace(view=folded.view._replace(recorded=view.recorded))
 

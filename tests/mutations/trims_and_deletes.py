@@ -125,7 +125,7 @@ def closed_is_opened(swap: Swap) -> None:
     caught_by=_AT_ONCE,
 )
 def old_life_is_shown(swap: Swap) -> None:
-    take, read = MemoryStore._take, MemoryStore.read
+    take, read = MemoryStore._apply, MemoryStore.read
 
     def one_life(self: MemoryStore, staged: Any) -> None:
         take(self, staged)
@@ -139,7 +139,7 @@ def old_life_is_shown(swap: Swap) -> None:
         lifecycle = self._generations.get((requested.key, head.generation), {})
         return read(self, requested, replace(head, version=max([head.version, *lifecycle])), budget)
 
-    swap(MemoryStore, "_take", one_life)
+    swap(MemoryStore, "_apply", one_life)
     swap(MemoryStore, "read", reading)
 
 

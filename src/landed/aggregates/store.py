@@ -616,7 +616,7 @@ def _erase_by_name(
     *,
     is_confirmed: bool,
 ) -> int:
-    """Return 1 if the log has the aggregate ``what``, such as ``card/7``, and otherwise 0.
+    """Return 1 if the log has the aggregate ``subject``, such as ``card/7``, and otherwise 0.
 
     Append its description to ``lines``, and erase it if ``is_confirmed``. No event is decoded.
     """

@@ -114,8 +114,8 @@ class AddressBook:
         Does nothing if ``address`` is not the presumed leader.
         """
         if self.leader == address:
-            known = self.known
-            self.leader = known[(known.index(address) + 1) % len(known)]
+            addresses = self.known
+            self.leader = addresses[(addresses.index(address) + 1) % len(addresses)]
 
     def in_order(self) -> tuple[NodeAddress, ...]:
         """Return the presumed leader, followed by the other addresses."""
@@ -143,13 +143,13 @@ class LeaderSearch:
         if self._visits is None:
             self._visits = {self.first: 1}
         visits = self._visits
-        known = self._book.known
+        addresses = self._book.known
         address = self._redirect
         self._redirect = None
-        if self._count > VISITS_MAX * len(known):
+        if self._count > VISITS_MAX * len(addresses):
             return None
         if address is None or visits.get(address, 0) == VISITS_MAX:
-            address = next((other for other in known if other not in visits), None)
+            address = next((other for other in addresses if other not in visits), None)
         if address is not None:
             visits[address] = visits.get(address, 0) + 1
             self._count += 1
@@ -322,9 +322,9 @@ class Cluster:
 
         Otherwise, memory use would grow each time a server redirects to a new address.
         """
-        known = self.book.known
+        addresses = self.book.known
         for address, node in list(self._nodes.items()):
-            if address not in known and node.is_quiet:
+            if address not in addresses and node.is_quiet:
                 del self._nodes[address]
 
     def now(self) -> float:

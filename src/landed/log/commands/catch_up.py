@@ -257,7 +257,7 @@ async def _fold_to_end(
                 FaultKind.REGRESSED,
                 (
                     f"Aggregate {view.key} has a version gap: expected version "
-                    f"{folded.expected}, but read {folded.found}."
+                    f"{folded.expected}, but read {folded.actual}."
                 ),
             )
         if not await _store_progress(reader, folded, base):

@@ -188,9 +188,9 @@ def classify_error(error: BaseException, phase: TransactionPhase) -> ClassifiedE
             "the connection was lost, and the transaction may have been committed",
         )
     if phase is TransactionPhase.CONNECTING:
-        for text, known in BY_TEXT.items():
+        for text, text_error in BY_TEXT.items():
             if text in str(error):
-                return known
+                return text_error
         return ClassifiedError(FailureKind.NOT_SENT, "could not connect")
     if _is_local(error):
         return ClassifiedError(FailureKind.REJECTED, "the driver rejected the statement")

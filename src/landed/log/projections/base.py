@@ -220,11 +220,9 @@ def choose_result(stored: RecordedResult[S], new: RecordedResult[S]) -> Recorded
     A result from this service's own write is preferred to one from another client's write.
     Otherwise, the result with the higher aggregate version is chosen.
     """
-    is_better = (new.other_writer is None, new.version) > (
-        stored.other_writer is None,
-        stored.version,
-    )
-    return new if is_better else stored
+    new_rank = (new.other_writer is None, new.version)
+    stored_rank = (stored.other_writer is None, stored.version)
+    return new if new_rank > stored_rank else stored
 
 
 # --- Pure functions that fold batches into a state, shared by all projections.
@@ -260,7 +258,7 @@ class VersionGap(NamedTuple):
     """
 
     expected: int
-    found: int
+    actual: int
 
 
 def fold_page(
@@ -312,7 +310,7 @@ def fold_page(
             recorded = RecordedResult(
                 state_after,
                 version,
-                derived and bytes(derived),
+                None if derived is None else bytes(derived),
                 other_writer=None if is_own else batch.client_id,
             )
             if request_id in entries:

@@ -167,7 +167,8 @@ class MemoryProjection(Generic[S]):
         return _tuple_new(View, view)
 
     def _admit(self, step: Advance[S]) -> _Aggregate[S]:
-        aggregate = self._aggregates[step.key.packed] = _Aggregate(step.state)
+        aggregate = _Aggregate(step.state)
+        self._aggregates[step.key.packed] = aggregate
         if len(self._aggregates) > self._aggregates_max:
             self._aggregates.popitem(last=False)
         return aggregate

@@ -73,10 +73,13 @@ class AggregateState:
 
     def __init__(self, key: AggregateKey, head: Head) -> None:
         self.key = key
-        self.visible = self.accepted = head
-        self.pending_client = self.client = None
+        self.visible = head
+        self.accepted = head
+        self.pending_client = None
+        self.client = None
         self.pending_seq = 0
-        self.highest_seq = self.number = 0
+        self.highest_seq = 0
+        self.number = 0
         self.used_in = -1
 
 

@@ -90,19 +90,17 @@ def _build_rows(
     log entry is omitted, because a later page will list it. Set ``is_last`` on the last page to
     include such aggregates.
     """
-    return tuple(
-        ListedAggregate(
-            entry.key,
-            details.is_deleted,
-            details.first_version,
-            0 if details.is_deleted else details.version,
-            0 if details.is_deleted else details.last_server_ms,
-        )
-        for entry, details in zip(entries, responses, strict=True)
-        if isinstance(details, Details)
-        and (
-            is_last
-            or (details.version, details.is_deleted)
-            == (entry.version, entry.kind is FeedKind.DELETED)
-        )
-    )
+    rows = []
+    for entry, details in zip(entries, responses, strict=True):
+        if not isinstance(details, Details):
+            continue
+        is_deleted = details.is_deleted
+        is_delete_entry = entry.kind is FeedKind.DELETED
+        is_newest_entry = details.version == entry.version and is_deleted == is_delete_entry
+        if is_last or is_newest_entry:
+            version = 0 if is_deleted else details.version
+            last_ms = 0 if is_deleted else details.last_server_ms
+            rows.append(
+                ListedAggregate(entry.key, is_deleted, details.first_version, version, last_ms)
+            )
+    return tuple(rows)

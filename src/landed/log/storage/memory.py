@@ -241,9 +241,8 @@ class MemoryStore:
             while self._dead and dropped < _RECLAIM_SLICE:
                 key, generation, below = self._dead[0]
                 by_version = self._generations.get((key, generation), {})
-                versions = [version for version in by_version if version < below][
-                    : _RECLAIM_SLICE - dropped
-                ]
+                dead_versions = [version for version in by_version if version < below]
+                versions = dead_versions[: _RECLAIM_SLICE - dropped]
                 for version in versions:
                     del by_version[version]
                 dropped += len(versions)

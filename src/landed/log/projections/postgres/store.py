@@ -24,12 +24,15 @@ from psycopg.types.numeric import Int8
 from landed._internal.errors import ConfigurationError, IncompatibleStorageError, StorageError
 from landed._internal.instrumentation import EventCallback, ignore_event
 from landed.log.ids import AggregateKey, ClientId, EventId
-from landed.log.postgres import connections as checks
 from landed.log.postgres.connections import (
     SESSION,
     SIZE,
     Connections,
     TransactionPhase,
+    check_privileges,
+    check_server,
+    open_connection,
+    query_settings,
     storage_error,
 )
 from landed.log.postgres.dsn import parse_dsn
@@ -582,9 +585,9 @@ class PostgresProjection(Generic[S]):
 
     def _prepare(self, connection: psycopg.Connection[Any]) -> None:
         """Migrate the tables and check that all replicas have the same configuration."""
-        checks.check_server(checks.query_settings(connection))
+        check_server(query_settings(connection))
         migrate(connection, PART, STEPS)
-        checks.check_privileges(connection, RIGHTS)
+        check_privileges(connection, RIGHTS)
         connection.execute(
             "INSERT INTO landed.landed_projections (name, config) VALUES (%s, %s) ON CONFLICT DO NOTHING",
             (self._name, Jsonb(self._config)),
@@ -635,7 +638,7 @@ def rebuild(url: str, name: str) -> int:
         ConfigurationError: The URL is invalid, or no projection has this name.
         StorageError: The database failed.
     """
-    with checks.open_connection(parse_dsn(url, own=("prepare",))) as connection:
+    with open_connection(parse_dsn(url, own=("prepare",))) as connection:
         try:
             reset_count = connection.execute(REBUILD, {"projection": name}).rowcount
             rows = connection.execute(

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import math
 from collections import defaultdict, deque
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from concurrent.futures import Executor
@@ -95,7 +96,8 @@ class CacheLoader:
         Return False if everything is already cached.
         """
         keys, pairs = self._uncommitted.uncached_parts(change)
-        if has_misses := bool(keys or pairs):
+        has_misses = bool(keys or pairs)
+        if has_misses:
             self.request(keys, pairs)
         return has_misses
 
@@ -109,8 +111,9 @@ class CacheLoader:
             if key.packed not in self._busy_keys:
                 self._keys[key.packed] = key
         for pair in pairs:
-            if (name := (pair[0].packed, pair[1].int)) not in self._busy_pairs:
-                self._pairs[name] = pair
+            packed_pair = (pair[0].packed, pair[1].int)
+            if packed_pair not in self._busy_pairs:
+                self._pairs[packed_pair] = pair
         if not self._is_busy and (self._keys or self._pairs):
             self._is_busy = True
             self._loop.call_soon(self._begin)
@@ -371,7 +374,7 @@ class LogReader:
         """Distribute the queued reads among the reader threads, one job per thread."""
         queued = self._queued
         self._queued = []
-        share = -(-len(queued) // self._limits.readers_max)
+        share = math.ceil(len(queued) / self._limits.readers_max)
         for start in range(0, len(queued), share):
             part = queued[start : start + share]
             self._running += 1
@@ -449,7 +452,8 @@ class LogReader:
         Its entries are added to the in-memory buffer, and long polls that wait for them are woken.
         """
         self._recent.add(group)
-        self.position = position = group.staged[-1].position
+        position = group.staged[-1].position
+        self.position = position
         overtaken = self._overtaken
         self._overtaken = []
         for page_read, done, _ in overtaken:

@@ -237,9 +237,11 @@ def check_size(change: Mutation, limits: Limits) -> TooLarge | None:
     if not isinstance(change, Write):
         return None
     # The encoded size is under three times the estimate, so few writes need encoding here.
-    if 3 * (estimate := size_of_change(change)) <= allowed and estimate < _MANY_EVENTS:
+    estimate = size_of_change(change)
+    if 3 * estimate <= allowed and estimate < _MANY_EVENTS:
         return None
-    if (events := sum(len(part.events) for part in change.parts)) > EVENTS_MAX:
+    events = sum(len(part.events) for part in change.parts)
+    if events > EVENTS_MAX:
         return TooLarge(events, EVENTS_MAX, "events")
     size = len(encode_request(change, bytes(16)))
     return TooLarge(size, allowed) if size > allowed else None

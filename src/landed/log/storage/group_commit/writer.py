@@ -293,7 +293,8 @@ class GroupCommitWriter:
 
         Raises ``CacheMiss`` if the state that it needs is not cached. See rule W16 in docs/development/rules.
         """
-        now_ms, self._now_ms = self._time.stamp(), 0  # keeps timestamps monotonic
+        now_ms = self._time.stamp()
+        self._now_ms = 0  # so that no later write gets an older, cached timestamp
         result: AdmittedChanges | Rejection
         if isinstance(change, Write):
             change = self._writers.shared(change)
@@ -424,7 +425,8 @@ class GroupCommitWriter:
         """Return the group of changes that will be committed next, creating it if needed."""
         group = self._forming
         if group is None or len(group.staged) >= self._writes_max or group.bytes >= self._bytes_max:
-            group = self._forming = CommitGroup()
+            group = CommitGroup()
+            self._forming = group
             self._groups.append(group)
             self._uncommitted.begin(group)
         return group
@@ -471,11 +473,13 @@ class GroupCommitWriter:
         self._on_finished(group)
         if group.has_removals:
             self._reclaimer.expect()
-        self._delay.last_count = count = len(group.staged)
+        count = len(group.staged)
+        self._delay.last_count = count
         # Under load, start the next flush first, unless it would run on this thread and delay the
         # responses.
         is_due = bool(self._groups) and len(self._groups[0].staged) >= count
-        if is_begun := is_due and not self._committer.timing.is_fast:
+        is_begun = is_due and not self._committer.timing.is_fast
+        if is_begun:
             self.gate.enter(self._loop, self._flush)
         try:
             self._on_event("writer.committed", {"changes": count, "bytes": group.bytes})

@@ -562,7 +562,8 @@ class PostgresCommitter:
             rows = self._run(calls)
         except (psycopg.errors.LockNotAvailable, psycopg.errors.QueryCanceled):
             raise _LockTimeoutError from None
-        return rows[-1], [row[0] for row in rows[-2]] if tried else []
+        acquired = [row[0] for row in rows[-2]] if tried else []
+        return rows[-1], acquired
 
     def _decode_loaded(self, rows: Sequence[Any], pairs: Pairs) -> tuple[int, Stored]:
         """Decode the rows that ``_begin`` loaded.

@@ -256,8 +256,9 @@ class PostgresEngine:
             rejection = check_routing(change, self._limits)
             if rejection is not None:
                 return rejection
-        if too := check_size(change, self._limits):
-            return too
+        too_large = check_size(change, self._limits)
+        if too_large:
+            return too_large
         if self._is_stuck or self._arrivals.is_full():
             return Busy()
         return self._in_flight(change) if self._is_slow else None
@@ -289,7 +290,8 @@ class PostgresEngine:
     # --- one group
 
     def _begin(self) -> None:
-        group = self._running = self._take_group()
+        group = self._take_group()
+        self._running = group
         if not group:
             self._is_running = False
             self._check_drained()
@@ -303,7 +305,8 @@ class PostgresEngine:
         arrivals = self._arrivals
         limits = self._limits
         group: list[WaitingChange] = []
-        size = parts = 0
+        size = 0
+        parts = 0
         keys: set[AggregateKey] = set()
         while arrivals.waiting and len(group) < limits.group_writes_max:
             change = arrivals.waiting[0].change
@@ -434,7 +437,8 @@ class PostgresEngine:
         self._running = []
         self._written_at_s = time.monotonic()
         self._uncommitted = None
-        self._is_slow = self._is_stuck = False
+        self._is_slow = False
+        self._is_stuck = False
         self._slow_timer.cancel()
         if len(self._arrivals.waiting) >= max(response_count, 1):
             self._begin()
@@ -495,8 +499,9 @@ class PostgresEngine:
             self._reclaimer.expect()
 
     def _record_epoch(self, epoch: int) -> None:
-        if (known := self._committer.identity) is not None and epoch > self.identity.restore_epoch:
-            self._newer = {known: LogIdentity(known.log_id, epoch)}
+        identity = self._committer.identity
+        if identity is not None and epoch > self.identity.restore_epoch:
+            self._newer = {identity: LogIdentity(identity.log_id, epoch)}
 
     def _advance_position(self, position: int) -> None:
         self._position = max(self._position, position)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import math
 import time
 from collections import deque
 from collections.abc import Callable, Sequence
@@ -254,9 +255,8 @@ def decode_feed_page(read: FeedRead, rows: Sequence[Sequence[Any]]) -> FeedPage:
                 raise
             return FeedPage(tuple(entries), next_after, False)
         next_after = entry.position
-        if entry.kind is not FeedKind.WRITTEN or _is_readable(
-            head.head, row[1 + HEAD_WIDTH + 4], entry.version
-        ):
+        generation = row[1 + HEAD_WIDTH + 4]
+        if entry.kind is not FeedKind.WRITTEN or _is_readable(head.head, generation, entry.version):
             entries.append(
                 FeedEntry(entry.position, head.key, entry.kind, entry.batch, entry.version)
             )
@@ -409,7 +409,7 @@ class Readers:
     def _dispatch(self) -> None:
         queued = self._queued
         self._queued = []
-        share = -(-len(queued) // self._limits.readers_max)
+        share = math.ceil(len(queued) / self._limits.readers_max)
         for start in range(0, len(queued), share):
             part = queued[start : start + share]
             self._running += 1
@@ -448,7 +448,8 @@ class Readers:
         budget = self._limits.max_response_size
         within_s = 4 * self._limits.commit_wait_s
         calls = [_build_query(request, budget) for request in requests]
-        if needs_epoch := any(map(_needs_epoch, requests)):
+        needs_epoch = any(map(_needs_epoch, requests))
+        if needs_epoch:
             calls.append(BoundStatement(_HIGHEST))
         has_reconnected = False
         for _ in range(3):

@@ -186,23 +186,37 @@ _MALFORMED: Final = (struct.error, TypeError, ValueError, OverflowError, Attribu
 """Exceptions raised when a corrupt column has the wrong type or size."""
 
 ENTRY_COLUMNS: Final = (
-    *("position", "number", "kind", "flags", "generation", "version", "event_seq", "event_count"),
-    *("server_ms", "min_seq", "max_seq", "size", "row_check", "client", "user_id", "body"),
+    "position",
+    "number",
+    "kind",
+    "flags",
+    "generation",
+    "version",
+    "event_seq",
+    "event_count",
+    "server_ms",
+    "min_seq",
+    "max_seq",
+    "size",
+    "row_check",
+    "client",
+    "user_id",
+    "body",
 )
 SEQUENCE_COLUMNS: Final = ("number", "client", "highest_seq", "row_check")
 HEAD_COLUMNS: Final = (
-    *(
-        "key",
-        "number",
-        "lifecycle",
-        "flags",
-        "generation",
-        "version",
-        "event_seq",
-        "first_version",
-        "last_ms",
-    ),
-    *("row_check", "last_client", "last_user"),
+    "key",
+    "number",
+    "lifecycle",
+    "flags",
+    "generation",
+    "version",
+    "event_seq",
+    "first_version",
+    "last_ms",
+    "row_check",
+    "last_client",
+    "last_user",
 )
 HEAD_WIDTH: Final = len(HEAD_COLUMNS)
 
@@ -240,7 +254,8 @@ def encode_entries(group: Sequence[Staged], numbers: dict[bytes, int]) -> list[b
         client = head.last_client.bytes
         user = None if head.last_user is None else head.last_user.bytes
         body: bytes | None = None
-        low = high = -HALF
+        low = -HALF
+        high = -HALF
         count = 0
         version = head.version
         if batch is not None:
@@ -388,9 +403,9 @@ def decode_entry(row: Sequence[Any]) -> EntryRow:
 
 
 def _flags(head: Head) -> int:
-    return (ALLOW_RECREATE if head.allow_recreate else 0) | (
-        ALLOW_CONTINUATION if head.allow_continuation else 0
-    )
+    recreate = ALLOW_RECREATE if head.allow_recreate else 0
+    continuation = ALLOW_CONTINUATION if head.allow_continuation else 0
+    return recreate | continuation
 
 
 def entry_check(
@@ -416,5 +431,5 @@ def _sequence_check(number: int, client: bytes, column: int) -> int:
     return crc32(_SEQUENCE.pack(number, client, column)) - _CRC_HALF
 
 
-def _describe_damage(what: str) -> str:
-    return f"{what} is corrupt. Find out what modified it, and restore the log from a backup."
+def _describe_damage(subject: str) -> str:
+    return f"{subject} is corrupt. Find out what modified it, and restore the log from a backup."

@@ -160,7 +160,8 @@ class StatementPipeline:
 
     def _send(self, call: BoundStatement) -> int:
         """Queue a statement and return the number of results that it will produce."""
-        statement, values = call[0], list(call[1])  # early psycopg 3.2 rejects a tuple
+        statement = call.statement
+        values = list(call.values)  # early psycopg 3.2 rejects a tuple
         name = statement.name
         sql = statement.sql
         formats = [Format.BINARY] * len(values)
@@ -175,7 +176,7 @@ class StatementPipeline:
         self._pgconn.send_query_prepared(
             name, values, param_formats=formats, result_format=Format.BINARY
         )
-        return 1 + is_new
+        return 2 if is_new else 1
 
     def _receive(self, count: int, wait: Callable[[], None]) -> list[PGresult]:
         """Read the ``count`` results of the statements sent, up to the end-of-pipeline marker."""
@@ -306,7 +307,8 @@ def sync_identity(connection: psycopg.Connection[Any], limits: Limits) -> LogIde
             if stored is None:
                 return _create_identity(connection, limits, cluster, table_oid, timeline)
             is_copy = (stored.cluster, stored.table_oid) != (cluster, table_oid)
-            identity = LogIdentity(stored.log_id, stored.restore_epoch + is_copy)
+            restore_epoch = stored.restore_epoch + 1 if is_copy else stored.restore_epoch
+            identity = LogIdentity(stored.log_id, restore_epoch)
             if is_copy or stored.timeline != timeline:
                 shift = max(highest >> ORDINAL_BITS, xid + stored.shift) + MARGIN - xid
                 if xid + shift + MARGIN > TRANSACTIONS_MAX:

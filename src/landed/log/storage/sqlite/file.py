@@ -342,12 +342,13 @@ def _check_header(path: Path) -> bool:
     if not header:
         return False
     if not header.startswith(_MAGIC) or int.from_bytes(header[68:72]) != APPLICATION_ID:
-        what = "a SQLite database of another application"
+        description = "a SQLite database of another application"
         raise IncompatibleStorageError(
-            f"{path} is {what if header.startswith(_MAGIC) else 'not a SQLite database'}. "
+            f"{path} is {description if header.startswith(_MAGIC) else 'not a SQLite database'}. "
             "Specify a Landed log or a new file."
         )
-    if (version := int.from_bytes(header[60:64])) != SCHEMA_VERSION:
+    version = int.from_bytes(header[60:64])
+    if version != SCHEMA_VERSION:
         raise IncompatibleStorageError(
             f"{path} is a log in format {version}, but this version of Landed reads only format "
             f"{SCHEMA_VERSION}. The file was not changed. Open it with the version of Landed that "

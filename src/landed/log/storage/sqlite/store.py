@@ -102,7 +102,8 @@ class SqliteStore:
 
     def _check_sharding(self, sharding: dict[str, Any]) -> None:
         for name, value in sharding.items():
-            if value != (configured := getattr(self._limits, name)):
+            configured = getattr(self._limits, name)
+            if value != configured:
                 raise IncompatibleStorageError(
                     f"{self._file.path} was created with {name}={value}, not {configured}, and this "
                     f"setting cannot change. Start with --set {name}={value}"
@@ -145,7 +146,8 @@ class SqliteStore:
         version = max(filters.from_version, head.first_version)
         end = head.version if filters.to_version is None else min(head.version, filters.to_version)
         batches: list[Batch] = []
-        spent = skipped = 0
+        spent = 0
+        skipped = 0
         with self._file.reading() as db:
             row = _find_head(db, read.key)
             current_head = decode_head(row)
@@ -167,9 +169,8 @@ class SqliteStore:
                     batch = Batch(version, *decode_ids(client, user), server_ms, ())
                     if selects_batch(filters, batch):
                         selected = select(filters, Batch(*batch[:4], decode_events(body)))
-                    if skipped > SCANNED_BYTES_MAX or (
-                        selected and spent and spent + size > budget
-                    ):
+                    is_page_full = selected is not None and spent > 0 and spent + size > budget
+                    if skipped > SCANNED_BYTES_MAX or is_page_full:
                         return Page(tuple(batches), version)
                     if selected is None:
                         skipped += size
@@ -311,4 +312,5 @@ def _insert(db: sqlite3.Connection, statement: str, rows: Sequence[tuple[Any, ..
 
 @cache
 def _with_values(statement: str, columns: int, rows: int) -> str:
-    return statement.format(", ".join([f"({', '.join('?' * columns)})"] * rows))
+    placeholders = ", ".join("?" * columns)
+    return statement.format(", ".join([f"({placeholders})"] * rows))
