@@ -241,7 +241,7 @@ class Store:
             Rejected: The command raised it, now or for this key's first call, and no event was appended.
                 It is not stored if it is ``retryable``, or if its status is 401, 403, 408, 425, 429 or
                 5xx. Landed's own codes are ``not_found``, ``already_exists``, ``version_conflict``,
-                ``duplicate_aggregate``, ``too_many_aggregates`` and ``build_erased_error``.
+                ``duplicate_aggregate``, ``too_many_aggregates`` and ``erased``.
             KeyProblem: ``temporarily_unavailable`` (503) if the outcome is unknown or the log is busy, so
                 retry with the same key. ``idempotency_key_reused`` (422) if the key belongs to another
                 call. ``result_unavailable`` (500) if the key's events are committed, but the retry names
@@ -345,7 +345,7 @@ class Store:
 
         Raises:
             Rejected: ``not_found`` (404) for a version that the aggregate has not reached, or
-                ``build_erased_error`` (410).
+                ``erased`` (410).
             Problem: ``temporarily_unavailable`` (503) if the log cannot be read.
             UndecodableEventError: A stored event does not fit its class or ``evolve``.
         """
@@ -403,7 +403,7 @@ class Store:
     async def erase(self, ref: Ref[Any, Any], /) -> bool:
         """Delete an aggregate's events and snapshots permanently. If the call fails, repeat it.
 
-        Every later use of the id is rejected with ``build_erased_error`` (410), and projections get ``on_erased``.
+        Every later use of the id is rejected with ``erased`` (410), and projections get ``on_erased``.
         Idempotency keys stay used. If ``on`` has a handler for this kind of aggregate, a worker deletes
         the events, after it has queued them for their handlers.
 
