@@ -47,20 +47,20 @@ def some_connection(rng):
 
 def world_of(seed):
     rng = Random(seed)
-    terms = PoolLimits(
+    limits = PoolLimits(
         cap=rng.randint(1, 6),
         dials_max=rng.randint(1, 4),
         depth=rng.randint(1, 6),
         bytes_max=rng.choice([15, 45, 1000]),
         idle_s=IDLE_S,
     )
-    held = [some_connection(rng) for _ in range(rng.randint(0, terms.cap))]
+    held = [some_connection(rng) for _ in range(rng.randint(0, limits.cap))]
     return {
         "waiting": [Waiter(rng.choice(list(Sharing))) for _ in range(rng.randint(0, 12))],
         "connections": held,
-        "dialling": rng.randint(0, min(terms.cap - len(held), terms.dials_max)),
+        "dialling": rng.randint(0, min(limits.cap - len(held), limits.dials_max)),
         "breaker": rng.choice(list(BreakerState)),
-        "terms": terms,
+        "limits": limits,
     }
 
 
@@ -88,9 +88,9 @@ def planned(world) -> Assignment:
 @explored
 def test_the_pool_respects_its_connection_limit_connect_attempt_limit_and_circuit_breaker(world):
     plan = planned(world)
-    terms, dials = world["terms"], world["dialling"] + plan.dials
-    assert len(world["connections"]) + dials <= terms.cap
-    assert dials <= terms.dials_max
+    limits, dials = world["limits"], world["dialling"] + plan.dials
+    assert len(world["connections"]) + dials <= limits.cap
+    assert dials <= limits.dials_max
     if world["breaker"] is BreakerState.OPEN:
         assert plan.dials == 0
     if world["breaker"] is BreakerState.TRIAL and plan.dials:
@@ -132,5 +132,5 @@ def test_a_request_is_left_waiting_only_if_a_connection_can_become_available(wor
         assert world["connections"] or world["dialling"] + plan.dials
         if world["breaker"] is not BreakerState.CLOSED:
             assert has_connections
-    capacity = Counter(dials=(world["dialling"] + plan.dials) * world["terms"].depth)
+    capacity = Counter(dials=(world["dialling"] + plan.dials) * world["limits"].depth)
     assert plan.covered <= capacity["dials"]

@@ -157,7 +157,7 @@ def test_following_redirects_always_terminates():
         while address is not None:
             visits.append(address)
             if rng.random() < 0.7:
-                walk.redirected(parse_address(f"n{rng.randint(0, 5)}:1"))
+                walk.record_redirect(parse_address(f"n{rng.randint(0, 5)}:1"))
             else:
                 book.demote(address)
             address = walk.next()
@@ -185,8 +185,8 @@ async def test_redirects_to_new_addresses_do_not_grow_memory():
 def test_a_late_success_from_the_old_leader_does_not_override_a_newer_redirect():
     a, b = parse_address("a:1"), parse_address("b:1")
     book = AddressBook([a, b])
-    book.redirected(b)
-    book.confirmed(a, guess=a)
+    book.record_redirect(b)
+    book.confirm_leader(a, guess=a)
     assert book.leader == b
     book.demote(a)
     assert book.leader == b
