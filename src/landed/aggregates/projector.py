@@ -583,7 +583,7 @@ class Projector:
             behind_since = None if is_last else (write.at_us or self._cursor.behind_since)
             work = partial(_apply_calls, write.calls) if write.calls else None
             save_versions = partial(
-                projection_cursors.save_versions, name=self._definition.name, changed=write.versions
+                projection_cursors.save_versions, name=self._definition.name, changes=write.versions
             )
             try:
                 if not await self._commit(

@@ -163,7 +163,8 @@ def server_of(engine: Engine) -> ServerState:
     """Return the state of an engine's database. The first call lets deadlines see its connections."""
     server = _SERVERS.get(engine.dialect)
     if server is None:
-        server = _SERVERS[engine.dialect] = ServerState()
+        server = ServerState()
+        _SERVERS[engine.dialect] = server
     if engine not in server.engines:
         server.engines.add(engine)
         # The engines that `execution_options` creates, perhaps one for each request, share a pool.

@@ -450,7 +450,8 @@ def _can_use_sqlite3(listeners: list[Any]) -> bool:
 
 def _create_loop_engine(source: Engine, design: _PoolDesign) -> _LoopEngine:
     def connect(record: Any) -> Any:
-        record.dbapi_connection = adapted = _connect(source, record)  # listeners may read it there
+        adapted = _connect(source, record)
+        record.dbapi_connection = adapted  # listeners may read it there
         try:
             source.pool.dispatch.connect(adapted, record)
             if is_postgres(source.dialect):

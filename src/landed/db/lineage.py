@@ -212,15 +212,18 @@ def seen_values(sighting: Sighting) -> dict[str, Any]:
     }
 
 
-def has_changed(seen: Any, *, on_postgres: bool, or_paused: bool) -> ColumnElement[bool]:
+def has_changed(seen_parameters: Any, *, on_postgres: bool, or_paused: bool) -> ColumnElement[bool]:
     """Return an SQL condition that the database may not be the one that this process checked.
 
-    ``seen`` maps the names in ``SEEN_TYPES`` to values or SQL expressions. With ``or_paused``, the
+    ``seen_parameters`` maps the names in ``SEEN_TYPES`` to values or SQL expressions. With ``or_paused``, the
     condition is also true while a detected restore waits for an operator.
     """
-    changes = [lineage.c.marks < seen["seen_marks"], lineage.c.restores != seen["seen_restores"]]
-    if on_postgres and seen["seen_server"] is not None:
-        changes.append(literal_column(f"({_SERVER})", Text) != seen["seen_server"])
+    changes = [
+        lineage.c.marks < seen_parameters["seen_marks"],
+        lineage.c.restores != seen_parameters["seen_restores"],
+    ]
+    if on_postgres and seen_parameters["seen_server"] is not None:
+        changes.append(literal_column(f"({_SERVER})", Text) != seen_parameters["seen_server"])
     if or_paused:
         changes.append(lineage.c.is_paused)
     return exists().select_from(lineage).where(or_(*changes)).correlate_except(lineage)
@@ -228,6 +231,6 @@ def has_changed(seen: Any, *, on_postgres: bool, or_paused: bool) -> ColumnEleme
 
 def is_sending_blocked(db: AppConnection) -> bool:
     """Return whether this process must not send effects, because of a possible restore."""
-    seen = seen_values(_current_sighting(db))
-    blocked = has_changed(seen, on_postgres=is_postgres(db.conn.dialect), or_paused=True)
+    seen_parameters = seen_values(_current_sighting(db))
+    blocked = has_changed(seen_parameters, on_postgres=is_postgres(db.conn.dialect), or_paused=True)
     return bool(db.conn.scalar(select(blocked)))

@@ -288,16 +288,16 @@ def forbid_column_updates(
         when: An SQL condition that selects the protected rows. By default, all rows are protected.
     """
     # "{differs}" is replaced with the dialect's NULL-safe inequality operator.
-    changed = [f"NEW.{name} {{differs}} OLD.{name}" for name in columns]
-    changed += [
+    violations = [f"NEW.{name} {{differs}} OLD.{name}" for name in columns]
+    violations += [
         f"(NEW.{name} {{differs}} OLD.{name} AND NEW.{name} IS NOT NULL{_unless_protected(table, name)})"
         for name in erasable
     ]
-    changed += [
+    violations += [
         f"(NEW.{name} {{differs}} OLD.{name} AND NEW.{name} <> ''{_unless_protected(table, name)})"
         for name in blankable
     ]
-    condition = " OR ".join(changed)
+    condition = " OR ".join(violations)
     _add_trigger(
         table,
         "immutable",

@@ -70,7 +70,7 @@ def check_applications(**_: object) -> list[Any]:
     messages = [
         message for landed in applications(with_runtime=False) for message in _check(landed)
     ]
-    seen: set[str] = set()
+    used_names: set[str] = set()
     for landed in applications():
         shared = [f"the source {name!r}" for name in landed.intake.sources]
         if landed.runtime.has_implicit_session:
@@ -82,9 +82,9 @@ def check_applications(**_: object) -> list[Any]:
                 id="landed.E004",
             )
             for name in shared
-            if name in seen
+            if name in used_names
         ]
-        seen.update(shared)
+        used_names.update(shared)
     return messages
 
 

@@ -129,7 +129,8 @@ class Task(ABC, Generic[S]):
         self._runtime = runtime
         self._arguments = arguments
         self.function = function
-        self.name = self.__name__ = function.name
+        self.name = function.name
+        self.__name__ = function.name
         self.__doc__ = function.function.__doc__ or type(self).__doc__
         self.mismatch = arguments.mismatch
         self._call_options = CallOptions()
@@ -139,13 +140,13 @@ class Task(ABC, Generic[S]):
 
         All other attributes are shared and not copied, because some are only set at startup.
         """
-        other = object.__new__(type(self))
+        variant = object.__new__(type(self))
         overrides: Any = {
             name: value for name, value in options._asdict().items() if value is not None
         }
-        other.__dict__ = self.__dict__
-        other._call_options = self._call_options._replace(**overrides)
-        return other
+        variant.__dict__ = self.__dict__
+        variant._call_options = self._call_options._replace(**overrides)
+        return variant
 
     @overload
     def cancel(self, db: AsyncSession, key: object, /) -> Awaitable[bool]: ...
@@ -700,8 +701,8 @@ class _NewJob:
             if tx.cause.ids is not None:
                 tx.cause.ids.check_not_lost(tx.db, self.name, stored_job.key)
         if not stored_job.has_arguments(digest):
-            changed = changed_arguments(if_readable(stored_job.body), self.arguments)
-            raise PayloadMismatchError.of_key(self.name, key, changed)
+            changed_names = changed_arguments(if_readable(stored_job.body), self.arguments)
+            raise PayloadMismatchError.of_key(self.name, key, changed_names)
         if (stored_job.delay_us or 0) != self.after_us and stored_job.state == "queued":
             _reject_another_time(tx, stored_job, self.after_us)
         if cause_digest and stored_job.state in ("queued", "parked"):

@@ -36,7 +36,8 @@ class Middleware:
 
     def __call__(self, request: Any) -> Any:
         """Return the application's response, or the stored response of an earlier request."""
-        attempt = request.landed_attempt = RequestAttempt()
+        attempt = RequestAttempt()
+        request.landed_attempt = attempt
         if request.method in SAFE_METHODS:
             return self._get_response(request)
         if self._is_async:

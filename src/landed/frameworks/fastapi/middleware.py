@@ -39,7 +39,8 @@ class OnceMiddleware:
         self._check(scope)
         if ATTEMPT in scope:
             return await self._app(scope, receive, send)
-        attempt = scope[ATTEMPT] = AsgiAttempt(scope, receive, send)
+        attempt = AsgiAttempt(scope, receive, send)
+        scope[ATTEMPT] = attempt
         # No server offers this extension, and a client cannot forge it.
         token = FROM_TEST_CLIENT.set("http.response.debug" in (scope.get("extensions") or ()))
         try:

@@ -69,7 +69,8 @@ def problem_response(problem: Problem) -> Any:
 
 def _serve(app: Any, environ: dict[str, Any], start_response: Any) -> Iterable[bytes]:
     """Store the response after all application code has run, including the teardown functions."""
-    attempt = environ[ATTEMPT] = RequestAttempt()
+    attempt = RequestAttempt()
+    environ[ATTEMPT] = attempt
     record_body(environ)
     length: int | None = None
     has_started = False

@@ -244,10 +244,10 @@ def nested_values(value: Any) -> Iterator[Any]:
             yield from nested_values(item)
 
 
-def _mentions_pydantic(annotation: Any, seen: set[int]) -> bool:
-    if id(annotation) in seen:
+def _mentions_pydantic(annotation: Any, visited_ids: set[int]) -> bool:
+    if id(annotation) in visited_ids:
         return False
-    seen.add(id(annotation))
+    visited_ids.add(id(annotation))
     if hasattr(annotation, "__get_pydantic_core_schema__") or hasattr(
         annotation, "__pydantic_fields__"
     ):
@@ -255,7 +255,7 @@ def _mentions_pydantic(annotation: Any, seen: set[int]) -> bool:
     inner = typing.get_args(annotation)
     if dataclasses.is_dataclass(annotation) or typing.is_typeddict(annotation):
         inner = tuple(typing.get_type_hints(annotation).values())
-    return any(_mentions_pydantic(argument, seen) for argument in inner)
+    return any(_mentions_pydantic(argument, visited_ids) for argument in inner)
 
 
 # --- Limits

@@ -37,8 +37,18 @@ from landed.worker.dispatch.loops import (
 )
 from landed.worker.dispatch.shared_limits import ConcurrencyLimit, ConcurrencyLimits
 from landed.worker.dispatch.tenant_turns import TenantTurns
-from landed.worker.store import claims as claim_store
-from landed.worker.store.claims import Claim, ClaimRequest, ClaimRequests, ClaimResult
+from landed.worker.store.claims import (
+    Claim,
+    ClaimRequest,
+    ClaimRequests,
+    ClaimResult,
+    claim_all,
+    excuse_expiry,
+    peek,
+    release,
+    release_abandoned,
+    renew,
+)
 
 T = TypeVar("T")
 
@@ -210,7 +220,7 @@ class QueueRunner(ABC, Generic[T]):
 
     async def record_cut_off(self, item: T) -> None:
         """Store that a shutdown has cancelled an item. By default, its lease only expires."""
-        excuse = partial(claim_store.excuse_expiry, claims=self.claims_of(item))
+        excuse = partial(excuse_expiry, claims=self.claims_of(item))
         await self.database.transact(excuse, is_atomic=False)
 
     def paused_for_s(self) -> float | None:
@@ -252,9 +262,7 @@ class QueueRunner(ABC, Generic[T]):
 
     async def release(self, claims: Sequence[Claim]) -> None:
         """Put claimed tasks that have not started back in the queue."""
-        await self.database.transact(
-            lambda db: claim_store.release(db.conn, claims), is_atomic=False
-        )
+        await self.database.transact(lambda db: release(db.conn, claims), is_atomic=False)
 
     def abandon(self, claims: Iterable[Claim], error: BaseException) -> None:
         """Give up tasks whose results could not be written to the database.
@@ -269,8 +277,8 @@ class QueueRunner(ABC, Generic[T]):
         """Extend the leases of the tasks that this worker holds, in one statement."""
         if self._leases:
             lease_us = int(self._lease_s * 1_000_000)
-            renew = partial(claim_store.renew, claims=list(self._leases), lease_us=lease_us)
-            await self.database.transact(renew, is_atomic=False)
+            renew_leases = partial(renew, claims=list(self._leases), lease_us=lease_us)
+            await self.database.transact(renew_leases, is_atomic=False)
 
     # --- Internals, shared with the dispatcher ----------------------------------------------------
 
@@ -419,24 +427,26 @@ class QueueRunner(ABC, Generic[T]):
 
     async def _release_abandoned(self) -> None:
         claims = list(self._abandoned)
-        release = partial(claim_store.release_abandoned, claims=claims)
-        self._abandoned[: len(claims)] = await self.database.transact(release, is_atomic=False)
+        release_leases = partial(release_abandoned, claims=claims)
+        self._abandoned[: len(claims)] = await self.database.transact(
+            release_leases, is_atomic=False
+        )
 
 
 async def _claim(database: Database, requests: ClaimRequests, owner: str) -> ClaimResult:
-    claim_all = partial(claim_store.claim_all, requests=requests, owner=owner)
+    claim_due = partial(claim_all, requests=requests, owner=owner)
     if database.is_postgres:
-        claimed = await database.transact(claim_all, is_atomic=False)
+        claimed = await database.transact(claim_due, is_atomic=False)
         if not database.is_recovering:
             return claimed
         # No worker could renew its leases during the outage, so an expired one is no sign of a crash.
         claims = [replace(claim, expired_leases=0) for claim in claimed.claims]
         return claimed._replace(claims=claims)
     # An idle worker must not take SQLite's write lock.
-    idle_result = await database.read(partial(claim_store.peek, requests=requests))
+    idle_result = await database.read(partial(peek, requests=requests))
     if idle_result is not None:
         return idle_result
-    return await database.transact(claim_all)
+    return await database.transact(claim_due)
 
 
 class Dispatcher:

@@ -371,9 +371,11 @@ class RateLimit:
         wait_ms = _free_at(self._known_grants, self._calls - 1) - self._database.monotonic_ms()
         return wait_ms / 1000 if wait_ms > 0 else None
 
-    async def take(self, wanted: int) -> Permit:
-        """Return a permit for up to ``wanted`` calls, possibly none. Call ``confirm`` before making them."""
-        return await self._request_grant(self._database.context.new_id(), wanted, is_queuing=False)
+    async def take(self, wanted_calls: int) -> Permit:
+        """Return a permit for up to ``wanted_calls`` calls, possibly none. Call ``confirm`` before making them."""
+        return await self._request_grant(
+            self._database.context.new_id(), wanted_calls, is_queuing=False
+        )
 
     async def wait_for_call(self, *, patience: int = 1) -> Permit:
         """Return a permit for one call as soon as the limit allows it, ahead of ``take``.
@@ -461,7 +463,9 @@ class RateLimit:
                 grants.append(_Grant(UUID(int=0), len(times), max(grant.until_us, until_us)))
         return [grant for grant in grants if grant.calls], None
 
-    async def _request_grant(self, grant_id: UUID, wanted: int, *, is_queuing: bool) -> Permit:
+    async def _request_grant(
+        self, grant_id: UUID, wanted_calls: int, *, is_queuing: bool
+    ) -> Permit:
         """Add a grant, or renew it in its place."""
 
         def decide(_: AppConnection, now_us: int, stored: list[_Grant]) -> tuple[list[_Grant], Any]:
@@ -471,15 +475,17 @@ class RateLimit:
                 (index for index, grant in enumerate(grants) if grant.id == grant_id), len(grants)
             )
             ahead = [(grant.until_us, grant.calls) for grant in grants[:place]]
-            calls = max(0, min(wanted, self._calls - sum(calls for _, calls in ahead)))
+            calls = max(0, min(wanted_calls, self._calls - sum(calls for _, calls in ahead)))
             wait_us = 0
             if is_queuing and not calls:
-                calls = wanted
-                wait_us = int(_free_at(ahead, self._calls - wanted)) - now_us
+                calls = wanted_calls
+                wait_us = int(_free_at(ahead, self._calls - wanted_calls)) - now_us
             own_grant = _Grant(grant_id, calls, now_us + wait_us + self._window_us)
             grants[place : place + 1] = [own_grant] if calls else []
-            seen = [(at_ms + (grant.until_us - now_us) / 1000, grant.calls) for grant in grants]
-            return grants, (Permit(grant_id, calls, at_ms, wait_us / _US), seen)
+            known_grants = [
+                (at_ms + (grant.until_us - now_us) / 1000, grant.calls) for grant in grants
+            ]
+            return grants, (Permit(grant_id, calls, at_ms, wait_us / _US), known_grants)
 
         permit: Permit
         permit, self._known_grants = await _GRANTS.change(self._database, self._scope, decide)

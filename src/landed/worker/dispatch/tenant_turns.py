@@ -88,9 +88,11 @@ class TenantTurns:
 
         return sorted(claims, key=next_place)
 
-    def _probe(self, function: str, last: str, size: int, db: AppConnection) -> Sequence[Any]:
+    def _probe(
+        self, function: str, last_tenant: str, size: int, db: AppConnection
+    ) -> Sequence[Any]:
         return _TENANTS.execute(
-            db, queue=self._queue, function=function, last=last, size=size
+            db, queue=self._queue, function=function, last=last_tenant, size=size
         ).all()
 
 

@@ -168,7 +168,8 @@ class HandlerRunner(QueueRunner[Sequence[LoadedTask]]):
         rng: random.Random,
         settings: HandlingSettings | None = None,
     ) -> None:
-        self._settings = settings = settings or HandlingSettings()
+        settings = settings or HandlingSettings()
+        self._settings = settings
         handlers = registry.all_handlers()
         self._handlers = {name: handler for handler in handlers for name in handler.names}
         super().__init__(

@@ -169,8 +169,8 @@ def put_step(entries: Sequence[QueueEntry]) -> WriteStep:
 
 
 _PUT: Final = BulkStatement(
-    lambda each: each.insert(
-        tasks, created_at=each.now, ready_at=each.now + each["after_us"]
+    lambda parts: parts.insert(
+        tasks, created_at=parts.now, ready_at=parts.now + parts["after_us"]
     ).on_conflict_do_nothing(),
     task_id=ID,
     kind=TEXT,

@@ -243,15 +243,15 @@ def load_versions(
 
 
 def save_versions(
-    db: AppConnection, name: str, changed: Mapping[bytes, AppliedVersion | None]
+    db: AppConnection, name: str, changes: Mapping[bytes, AppliedVersion | None]
 ) -> None:
     """Store the applied versions by packed key. ``None`` deletes the row of an erased aggregate."""
-    if erased := [key for key, applied in changed.items() if applied is None]:
+    if erased := [key for key, applied in changes.items() if applied is None]:
         is_erased = projection_versions.c.projection == name, projection_versions.c.key.in_(erased)
         db.conn.execute(delete(projection_versions).where(*is_erased))
     rows = [
         {"projection": name, "key": key, **applied._asdict()}
-        for key, applied in changed.items()
+        for key, applied in changes.items()
         if applied is not None
     ]
     if rows:
