@@ -34,7 +34,7 @@ from landed.worker.definitions import attempt_scope
 from landed.worker.dispatch import shared_limits
 from landed.worker.dispatch.dispatcher import QueueRunner
 from landed.worker.dispatch.loops import Grace
-from landed.worker.execution import non_atomic_caller
+from landed.worker.execution import non_atomic_caller, runner
 from landed.worker.execution.failures import FailureRecorder
 from landed.worker.execution.non_atomic_caller import NonAtomicCaller
 from landed.worker.store import claims as queue
@@ -168,7 +168,8 @@ def default_retries_stop(swap: Swap) -> None:
 
 @_rule("An expired lease counts as an attempt", "it is not counted", "crashes_are_bounded")
 def lost_claims_not_counted(swap: Swap) -> None:
-    swap(queue, "count_expired_leases", lambda db, claims: claims)
+    for module in (queue, runner):
+        swap(module, "count_expired_leases", lambda db, claims: claims)
 
 
 @_rule(

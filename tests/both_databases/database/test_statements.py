@@ -19,7 +19,7 @@ from sqlalchemy import NullPool, create_engine, event, text, update
 
 from landed import ConfigurationError
 from landed.dashboard.activity import activity_page, workers_page
-from landed.db import migrations as metadata
+from landed.db import key_values, migrations
 from landed.db.connection import AppConnection
 from landed.effects.rules.states import (
     Absent,
@@ -119,7 +119,9 @@ def _handle(c):
         return work
 
     order = effects.OrderedEffect(domain="d", key="k", version=None, policy=OrderPolicy.STRICT)
-    c.do(lambda conn: metadata.installation(c.app_context.on(conn)))  # read once by a process
+    c.do(
+        lambda conn: key_values.read_installation_id(c.app_context.on(conn))
+    )  # read once by a process
     c.path("handler that enqueues one effect", handling(worker_lives.intent("plain")))
     c.path(
         "handler that enqueues one ordered effect",
@@ -432,7 +434,7 @@ def test_a_sqlite_engine_with_an_unsafe_synchronous_pragma_is_rejected(app_db, l
         connection.execute(f"PRAGMA synchronous = {level}")
 
     with pytest.raises(ConfigurationError, match="may lose acknowledged commits"):
-        metadata.prepare_database(engine, app_db.app_context)
+        migrations.prepare_database(engine, app_db.app_context)
     engine.dispose()
 
 
@@ -446,9 +448,9 @@ def test_a_postgres_without_fsync_is_rejected(app_db, monkeypatch):
             conn.exec_driver_sql("SELECT pg_reload_conf()")
             _until(conn, "fsync", "off")
             with pytest.raises(ConfigurationError, match=r"fsync=off.*LANDED_ACCEPT_DATA_LOSS=1"):
-                metadata.prepare_database(app_db.open(), app_db.app_context)
+                migrations.prepare_database(app_db.open(), app_db.app_context)
             monkeypatch.setenv("LANDED_ACCEPT_DATA_LOSS", "1")
-            metadata.prepare_database(app_db.open(), app_db.app_context)
+            migrations.prepare_database(app_db.open(), app_db.app_context)
         finally:
             conn.exec_driver_sql("ALTER SYSTEM RESET fsync")
             conn.exec_driver_sql("SELECT pg_reload_conf()")

@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 from landed._internal.clock import MonotonicMs, WallMs
-from landed.db import migrations as stored_time
+from landed.db import saved_clock
 from landed.inbox import receipts
 from tests.both_databases.delivering import TYPE, application, prepare
 from tests.both_databases.internals import SystemClock
@@ -69,7 +69,9 @@ def test_after_the_host_clock_is_set_back_landed_continues_from_its_last_stored_
             case "receipt":
                 receive(first)
             case _:
-                transact(first.engine, lambda conn: stored_time.keep(first.app_context.on(conn)))
+                transact(
+                    first.engine, lambda conn: saved_clock.save_clock(first.app_context.on(conn))
+                )
         before_us = first.app_context.now_us()
     reported: list[Any] = []
     with life(tmp_path, Host(off_ms=-HOUR_MS), reported) as second:
