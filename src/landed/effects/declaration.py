@@ -265,7 +265,8 @@ class OutcomeDeclaration:
             return None
         statuses = [status for cause in iter_causes(error) if (status := status_of_error(cause))]
         is_unknown = any(status == 408 or 500 <= status < 600 for status in statuses)
-        # Many SDKs have one class for all statuses. It shows that nothing was executed, but not whether a retry could succeed.
+        # Many SDKs have one class for all statuses. It shows that nothing was executed, but not
+        # whether a retry could succeed.
         is_temporary = self._is_fail_on_class and any(
             status in self._retryable_statuses for status in statuses[:1]
         )

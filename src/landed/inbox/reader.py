@@ -202,9 +202,8 @@ class ReaderLoop:
                 try:
                     may_read = await self._lease_database.transact(heartbeat, is_atomic=False)
                 except StorageError:
-                    may_read = (
-                        read_task is not None
-                    )  # keep reading, so that a batch is not returned to the broker
+                    # Keep reading, so that a batch is not returned to the broker.
+                    may_read = read_task is not None
                 if may_read and read_task is None:
                     read_task = asyncio.create_task(self._read_forever(reader))
                 elif not may_read:

@@ -482,9 +482,9 @@ class ReceiptGroups:
             if isinstance(arrival, NewReceipt)
         )
         limits = self._limits
-        # A delivery that alone exceeds the queue's size limit is accepted, or it would never fit.
-        is_too_large = size < limits.waiting_size < self._waiting_size + size
-        if len(self._waiting) >= limits.waiting or is_too_large:
+        # The size limit does not apply to a delivery that alone exceeds it, which would never fit.
+        would_overflow = size < limits.waiting_size < self._waiting_size + size
+        if len(self._waiting) >= limits.waiting or would_overflow:
             raise TooManyWaiting
         member = _GroupMember(admitted, size, asyncio.get_running_loop().create_future())
         self._waiting.append(member)

@@ -85,10 +85,8 @@ class KafkaReader:
                 if loop.time() - measured_at >= LAG_EVERY_S:
                     lag = None
                     # One partition without a leader must not stop the others.
-                    is_optional = bool(records_by_partition)
-                    with (
-                        suppress(errors.KafkaError, TimeoutError) if is_optional else nullcontext()
-                    ):
+                    lag_errors = (errors.KafkaError, TimeoutError) if records_by_partition else ()
+                    with suppress(*lag_errors):
                         lag = await self._measure_lag(consumer)
                     measured_at = loop.time()
                 messages = [
