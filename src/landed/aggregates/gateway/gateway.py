@@ -157,7 +157,7 @@ class Gateway:
             upload = _decode_upload(body)
         except (ValueError, RecursionError) as error:
             raise Problem("upload_unreadable", str(error), status=400) from None
-        # A client sends a string id unchanged, whereas name_of escapes it.
+        # A client sends a string id unchanged, whereas format_caller escapes it.
         user = str(caller) if isinstance(caller, str) else format_caller(caller)
         if upload.user != user:
             detail = f"You are signed in as {user!r}, but this queue belongs to {upload.user!r}."
