@@ -15,7 +15,13 @@ ROOT = Path(__file__).parents[2]
 SOURCE = ROOT / "src/landed"
 PRIVATE = re.compile(r"_[a-z]\w*|_[A-Z]\w+__\w+")
 NOT_OF_A_LIBRARY = {
-    *("_asdict", "_field_defaults", "_fields", "_replace"),  # the public API of named tuples
+    *(
+        "_asdict",
+        "_field_defaults",
+        "_fields",
+        "_make",
+        "_replace",
+    ),  # the public API of named tuples
     *("_bucket", "_count", "_sum", "_total"),  # suffixes of Prometheus samples
     *("_exit", "_get_current_object", "_meta", "_base_manager"),  # documented despite their names
     *("_abc_", "_embedded", "_snapshot"),  # parts of names, and a field of Mollie's events

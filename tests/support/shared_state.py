@@ -34,12 +34,12 @@ class TimedConnections(Connections):
 
     now_ms: Callable[[], float]
 
-    def _try(self, work: Any, *rest: Any) -> Any:
+    def _run_with_retry(self, work: Any, *rest: Any) -> Any:
         def timed(connection: psycopg.Connection[Any]) -> Any:
             connection.execute("SELECT set_config('hands.ms', %s, false)", (str(self.now_ms()),))
             return work(connection)
 
-        return super()._try(timed, *rest)
+        return super()._run_with_retry(timed, *rest)
 
     def close(self) -> None:
         """It is shared."""
