@@ -42,7 +42,7 @@ class Traced(Connections):
         super().__init__(parse_dsn(url).with_settings(store.SETTINGS), size=1)
         self.file = file
 
-    def _try(self, work: Any, *rest: Any) -> Any:
+    def _run_with_retry(self, work: Any, *rest: Any) -> Any:
         def traced(connection: psycopg.Connection[Any]) -> Any:
             connection.pgconn.trace(self.file.fileno())
             try:
@@ -50,7 +50,7 @@ class Traced(Connections):
             finally:
                 connection.pgconn.untrace()
 
-        return super()._try(traced, *rest)
+        return super()._run_with_retry(traced, *rest)
 
     def statements(self) -> int:
         """Statements sent since the last look."""
