@@ -380,8 +380,8 @@ class Landed:
         self._resources.add_incident_hook(function)
         return function
 
-    def key_status(self, key: str, *, caller: object) -> KeyStatus:
-        """Return the state of a caller's idempotency key, and its stored response. This call blocks.
+    async def key_status(self, key: str, *, caller: object) -> KeyStatus:
+        """Return the state of a caller's idempotency key, and its stored response.
 
         The state is never ``ABSENT`` while a request with the key is running.
 
@@ -393,15 +393,25 @@ class Landed:
             KeyProblem: The key is invalid.
             StorageError: The database failed.
         """
-        return self._resources.keys.commit_for_key(key_records.key_status, key, caller)
+        return await self._resources.keys.commit_for_key(key_records.key_status, key, caller)
 
-    def tombstone(self, key: str, *, caller: object) -> KeyStatus:
-        """Block an unused key permanently, so that a delayed request with it gets a 410. This call blocks.
+    def key_status_sync(self, key: str, *, caller: object) -> KeyStatus:
+        """Return the state of a caller's idempotency key, like :meth:`key_status` but blocking."""
+        reject_running_loop("landed.key_status")
+        return self._resources.keys.commit_for_key_sync(key_records.key_status, key, caller)
+
+    async def tombstone(self, key: str, *, caller: object) -> KeyStatus:
+        """Block an unused key permanently, so that a delayed request with it gets a 410.
 
         If a request races with it, exactly one of them wins. Only the states ``TOMBSTONED`` and
         ``REJECTED`` prove that nothing was executed. The arguments are those of :meth:`key_status`.
         """
-        return self._resources.keys.commit_for_key(key_records.tombstone, key, caller)
+        return await self._resources.keys.commit_for_key(key_records.tombstone, key, caller)
+
+    def tombstone_sync(self, key: str, *, caller: object) -> KeyStatus:
+        """Block an unused key permanently, like :meth:`tombstone` but blocking."""
+        reject_running_loop("landed.tombstone")
+        return self._resources.keys.commit_for_key_sync(key_records.tombstone, key, caller)
 
     @overload
     async def run(

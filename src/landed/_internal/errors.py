@@ -239,7 +239,10 @@ class Rejected(Problem):
 
     @classmethod
     def from_document(cls, body: bytes, *, retryable: bool = False) -> Self:
-        """Build a ``Rejected`` exception from the JSON body of a stored error response."""
+        """Build a ``Rejected`` exception from the JSON body of a stored error response.
+
+        :meta private:
+        """
         document = msgspec.json.decode(body)
         document.pop("title")
         return cls(

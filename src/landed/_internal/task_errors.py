@@ -29,7 +29,10 @@ class PayloadMismatchError(HandlingError):
 
     @classmethod
     def of_key(cls, name: str, key: str, changed: Sequence[str] = ()) -> Self:
-        """Build the error for a key of the job or effect ``name``. ``changed`` names the differing arguments."""
+        """Build the error for a key of the job or effect ``name``. ``changed`` names the differing arguments.
+
+        :meta private:
+        """
         names = f" (changed: {', '.join(changed)})" if changed else ""
         return cls(
             f"{name} {key!r} was already enqueued with other arguments{names}. Each key is executed "

@@ -174,7 +174,10 @@ class Effect(Task[Result], Generic[P]):
         self.api_name = self._api.name
         self.limits = spec.limits
         self.contract = self._api.contract
-        """After startup, this includes what the effect adds to its API's contract."""
+        """After startup, this includes what the effect adds to its API's contract.
+
+        :meta private:
+        """
         self._has_stable_key = stable_key
         if order_by is None and (version is not None or latest_wins):
             raise ConfigurationError(
@@ -206,7 +209,10 @@ class Effect(Task[Result], Generic[P]):
         runtime.check_effect(spec)
         self._done_functions: list[tuple[FunctionSpec, tuple[str, ...]]] = []
         self.done_handlers: dict[str, Callable[..., object]] = {}
-        """The ``done`` functions as the worker calls them, by stored name. Set at startup."""
+        """The ``done`` functions as the worker calls them, by stored name. Set at startup.
+
+        :meta private:
+        """
 
     async def __call__(self, api: Any, /, *args: P.args, **kwargs: P.kwargs) -> Any:
         """Call the function directly with a client of your own, for example in a unit test.

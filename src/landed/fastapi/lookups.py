@@ -63,13 +63,13 @@ def key_router(
             result = await store.commit(lambda conn: action(conn, operation))
         state = result.state
         stored = result.response
-        if stored is not None and stored.status in capabilities.rejections:
+        if stored is not None and stored.status_code in capabilities.rejections:
             state = KeyState.REJECTED
         headers = {"Landed-Key-State": state.value}
         status = statuses.get(state, 200)
         if stored is None:
             return JSONResponse({"state": state.value}, status, headers)
-        headers["Landed-Response-Status"] = str(stored.status)
+        headers["Landed-Response-Status"] = str(stored.status_code)
         headers |= {name: value for name, value in stored.headers if name.lower() in _FORWARDED}
         return Response(stored.body, status, headers)
 

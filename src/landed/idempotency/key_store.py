@@ -210,10 +210,17 @@ class KeyStore:
         except ValueError as e:
             raise key_problem(ProblemCode.KEY_INVALID, str(e)) from None
 
-    def commit_for_key(
+    async def commit_for_key(
         self, action: Callable[[Connection, KeyedOperation], T], key: str, caller: object
     ) -> T:
         """Look up or block a caller's key with ``action``, in a transaction of Landed's own."""
+        operation = self.operation_of(key, caller)
+        return await self.commit(lambda conn: action(conn, operation))
+
+    def commit_for_key_sync(
+        self, action: Callable[[Connection, KeyedOperation], T], key: str, caller: object
+    ) -> T:
+        """Look up or block a caller's key with ``action``, like ``commit_for_key`` but blocking."""
         operation = self.operation_of(key, caller)
         return self.commit_sync(lambda conn: action(conn, operation))
 

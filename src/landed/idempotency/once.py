@@ -377,12 +377,12 @@ class RequestAttempt:
         if self._head is None:
             return records.NO_RESPONSE
         # A framework turns an unhandled exception into a 500 before the middleware sees it.
-        if not self._is_complete or self._head.status == 500:
-            return CallOutcome(RowState.STARTED, self._head.status, None)
+        if not self._is_complete or self._head.status_code == 500:
+            return CallOutcome(RowState.STARTED, self._head.status_code, None)
         if self._body is None:
-            return CallOutcome(RowState.RESPONSE, self._head.status, None)
+            return CallOutcome(RowState.RESPONSE, self._head.status_code, None)
         content = records.encode_response(replace(self._head, body=bytes(self._body)))
-        return CallOutcome(RowState.RESPONSE, self._head.status, content)
+        return CallOutcome(RowState.RESPONSE, self._head.status_code, content)
 
     def _log_failure(self, error: Exception) -> None:
         assert self._claimed is not None

@@ -87,7 +87,7 @@ class StoredResponse:
     body has been erased, it is empty, and the only header is ``Landed-Response-Erased: true``.
     """
 
-    status: int
+    status_code: int
     body: bytes = b""
     headers: Sequence[tuple[str, str]] = ()
     """The (name, value) pairs, in their original order."""
@@ -540,7 +540,7 @@ def release(conn: Connection, digest: bytes) -> bool:
 def resolve(conn: Connection, digest: bytes, response: StoredResponse) -> bool:
     """Store the response for the retries of an unresolved key. Return ``False`` if it is not unresolved."""
     statement = update(keys).where(keys.c.key_digest == digest, is_unresolved(conn))
-    values = {"status": response.status, "outcome": encode_response(response), **_RESOLVED}
+    values = {"status": response.status_code, "outcome": encode_response(response), **_RESOLVED}
     statement = statement.values(
         state=RowState.RESPONSE.value,
         unknown_at=None,

@@ -248,7 +248,7 @@ def _decode_rejection(response: StoredResponse, subclass: str | None) -> Rejecte
     """Rebuild a stored rejection, as its subclass if that is still defined."""
     if not response.body:
         detail = "The operation was rejected. The reason has been erased."
-        return as_subclass(Rejected("rejected", detail, status=response.status), subclass, {})
+        return as_subclass(Rejected("rejected", detail, status=response.status_code), subclass, {})
     attributes = json.loads(dict(response.headers).get(_EXTRA, "{}"))
     return as_subclass(Rejected.from_document(response.body), subclass, attributes)
 

@@ -1,7 +1,9 @@
 """The inbox: events are verified, stored once, acknowledged, and handled in one transaction.
 
-Start with ``Source`` in source.py for the API, and receiver.py for the path of a webhook.
+``Landed.webhooks`` returns a ``Source``, and ``Landed.inbox`` an ``Inbox``.
 """
+
+# In the source, start with source.py for the API, and receiver.py for the path of a webhook.
 
 from typing import TYPE_CHECKING
 

@@ -74,7 +74,7 @@ def read_provider_events(
             id=event.id,
             identity_rule=IdentityRule.FIELD if event.error is None else IdentityRule.DERIVED,
             type=event.type[:200],
-            schema_version=event.version,
+            schema_version=event.schema_version,
             subject=event.subject,
             occurred_us=None if event.occurred_at is None else to_unix_us(event.occurred_at),
             sequence=event.sequence,

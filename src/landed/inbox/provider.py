@@ -46,7 +46,7 @@ class ProviderEvent:
     """The event's part of the body, or ``None`` for the whole body."""
     subject: str | None = None
     """The name under which operators find the event, such as ``order/77``."""
-    version: str | None = None
+    schema_version: str | None = None
     """The schema version of the payload."""
     occurred_at: datetime | None = None
     """The sender's time of the event, with a time zone."""
@@ -130,18 +130,21 @@ class Provider:
     volatile_paths: ClassVar[Paths] = ()
     """Members that differ between deliveries of one event. The fingerprint omits them."""
     sends_notices = False
-    """Whether some events are change notices (see ``to_notice``)."""
+    """Whether some events are change notices, which state only that an object has changed."""
     secret_parameter: ClassVar[str] = ""
     """A parameter of the query string that authenticates a delivery, and so is not stored."""
     has_modes: ClassVar[bool] = False
-    """Whether test events are signed with the live secret. ``mode_of`` then tells them apart."""
+    """Whether test events are signed with the live secret. ``mode`` then decides whether they are handled."""
     signs_url: ClassVar[bool] = False
     challenge_type: ClassVar[str | None] = None
     """The type of a URL verification request, whose ``challenge`` is echoed in the response."""
     reply: ClassVar[tuple[str, bytes]] = ("text/plain", b"")
     """The media type and body of the acknowledgement that the provider expects."""
     has_configured_secret = False
-    """Whether the application supplied the secret. Development mode then signs no events."""
+    """Whether the application supplied the secret. Development mode then signs no events.
+
+    :meta private:
+    """
 
     def __init__(
         self,
@@ -266,8 +269,6 @@ class Provider:
         """Return environment variables that give this provider a random secret and a local URL.
 
         Use them in tests and development.
-
-        :meta private:
         """
         variable = self._variable
         url = f"http://127.0.0.1/landed/{self.name}"
@@ -475,7 +476,7 @@ class Provider:
                 event,
                 data=data,
                 subject=self.subject_of(document),
-                version=version or None,
+                schema_version=version or None,
                 occurred_at=to_datetime_or_none(occurred_us),
             )
         ]

@@ -332,9 +332,8 @@ class Source:
             aliases: Former names of the handler. Work that is stored under them is handled too.
             versions: The values of ``event.schema_version`` that it accepts. Defaults to all. An event in a version
                 that no handler accepts is quarantined.
-            options: ``atomic`` (required if the handler takes no session), ``retries`` (9), ``backoff`` (about
-                1 second), ``timeout`` (30 seconds), ``concurrency`` (across all workers) and ``batch``.
-                See :class:`TaskOptions`.
+            options: ``atomic`` (required if the handler takes no session), ``batch`` and the limits,
+                with the defaults of a job. See :class:`TaskOptions`.
 
         Raises:
             ConfigurationError: An option or the function's signature is invalid.

@@ -1,6 +1,6 @@
 """The transactional outbox: topics, the publisher and sinks.
 
-Start with topic.py. To write your own sink, implement ``Sink``.
+``Landed.outbox`` returns a ``Topic``. To write your own sink, implement ``Sink``.
 """
 
 from typing import TYPE_CHECKING

@@ -22,7 +22,7 @@ import httpx
 
 from landed._internal.clock import Clock, SystemClock
 from landed._internal.config import prepare_error, redacted
-from landed._internal.durations import store_seconds
+from landed._internal.durations import store_seconds, to_seconds
 from landed._internal.errors import ConfigurationError
 from landed._internal.fingerprint import Json, canonical_json, parse_json
 from landed._internal.signing_keys import SigningKey, check_secret
@@ -139,8 +139,8 @@ def kind_of(result: SendResult) -> FailureKind | Literal["delivered"]:
 class Sink(Protocol):
     """The interface for a custom outbox destination, such as an unsupported message broker.
 
-    Two members are optional. ``close()`` is called when the worker stops. ``dedup_window_s``
-    is the number of seconds for which the destination recognizes a duplicate message. Landed
+    Two members are optional. ``close()`` is called when the worker stops. ``dedup_window``
+    is how long the destination recognizes a duplicate message, as a ``timedelta`` or seconds. Landed
     logs any retry that is sent after that window.
     """
 
@@ -190,7 +190,8 @@ class CustomSink:
     @property
     def dedup_window_s(self) -> float | None:
         """The seconds for which the destination recognizes a duplicate message, or ``None``."""
-        return getattr(self._sink, "dedup_window_s", None)
+        window = getattr(self._sink, "dedup_window", None)
+        return None if window is None else to_seconds(window)
 
     async def send(self, message: OutgoingMessage) -> SendResult:
         """Send one message with the application's own ``Sink``, and return the result.

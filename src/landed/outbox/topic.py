@@ -119,7 +119,10 @@ class Topic:
         self._url = url_or_sink if isinstance(url_or_sink, str) else None
         self._limits = FunctionLimits.parse(f"Outbox {name}", limits)
         self.sink: AsyncSink | None = None
-        """Where messages go. For a URL, ``load`` sets it. Tests and development mode replace it."""
+        """Where messages go. For a URL, ``load`` sets it. Tests and development mode replace it.
+
+        :meta private:
+        """
         if url_or_sink is not None and not isinstance(url_or_sink, str):
             self._check_sink(url_or_sink)
             threads = self._limits.concurrency or 1  # few synchronous clients are thread-safe

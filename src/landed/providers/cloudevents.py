@@ -116,7 +116,7 @@ class CloudEvents(StandardWebhooks):
                 event_source=event.event_source,
                 data=data,
                 subject=subject or event.subject,
-                version=event.schema_version,
+                schema_version=event.schema_version,
                 occurred_at=to_datetime_or_none(event.occurred_us),
                 sequence=event.sequence,
             )

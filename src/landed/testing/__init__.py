@@ -1,7 +1,4 @@
-"""Test utilities: an in-process harness, crash tests and a faulty API.
-
-The names are imported lazily, because pytest loads plugin.py in every run.
-"""
+"""Test utilities: an in-process harness, crash tests and a faulty API."""
 
 from typing import TYPE_CHECKING
 
@@ -31,6 +28,7 @@ __all__ = [
     "settle",
 ]
 
+# The names are imported on first use, because pytest loads plugin.py in every run.
 __getattr__ = import_on_use(
     __name__,
     {

@@ -356,12 +356,12 @@ class _Handler(BaseHTTPRequestHandler):
         if fault == "lose":
             self._reset()
         elif queued is not None and fault == "cut":
-            self.wfile.write(self._head(response.status, response.body)[: queued.n])
+            self.wfile.write(self._head(response.status_code, response.body)[: queued.n])
             self._reset()
         elif queued is not None and fault == "execute-and-status":
             self._respond(queued.n)
         else:
-            self._respond(response.status, None, response.body)
+            self._respond(response.status_code, None, response.body)
 
     def _respond(self, status_code: int, found: KeyStatus | None = None, body: bytes = b"") -> None:
         if found is not None:

@@ -136,7 +136,7 @@ def test_a_commit_that_a_reader_blocks_fails_with_the_fix_and_releases_its_lock(
             shop.run("b")
         assert ENABLE_WAL in caplog.text
         with pytest.raises(StorageError, match=f"database is locked.*{ENABLE_WAL}"):
-            shop.landed.tombstone("c", caller="anonymous")
+            shop.landed.tombstone_sync("c", caller="anonymous")
         assert shop.query("SELECT count(*) FROM orders") == [(1,)], "others can still read"
     assert shop.post("a") == 200
     shop.run("b")
@@ -156,7 +156,7 @@ def test_a_persistent_journal_retains_no_data_after_landeds_commit(new_shop):
     shop = new_shop("delete")
     pragma = "PRAGMA journal_mode = PERSIST"
     event.listen(shop.engine, "connect", lambda conn, _: conn.execute(pragma))
-    shop.landed.tombstone("a", caller="anonymous")
+    shop.landed.tombstone_sync("a", caller="anonymous")
     assert shop.path.with_name("shop.sqlite-journal").read_bytes() == b""
 
 

@@ -173,7 +173,7 @@ def test_resending_an_outbox_message_after_its_destinations_deduplication_window
     with shop(app_db) as made:
         publish(made, ("a", None))
         bus = Bus(lambda _message: NotDelivered("no") if len(bus.reached) == 1 else None)
-        bus.dedup_window_s = -1.0
+        bus.dedup_window = timedelta(seconds=-1)
         loop = publisher(made, bus, on_event=lambda name, _fields: facts.append(name))
         once(loop)
         assert "publish.outside_window" not in facts, "the first time is no repeat"

@@ -149,5 +149,5 @@ async def test_under_asgi_a_disconnect_cancels_only_a_view_without_a_key(site, h
     headers = [(b"user", site.name.encode()), *[(b"idempotency-key", b"k")] * has_key]
     await app({"type": "http", "method": "POST", "path": path, "headers": headers}, receive, None)
     resumed.set()
-    status = await asyncio.to_thread(site.landed.key_status, "k", caller=site.name)
+    status = await site.landed.key_status("k", caller=site.name)
     assert (ends, status.state) == ((["completed"], "completed") if has_key else ([], "absent"))

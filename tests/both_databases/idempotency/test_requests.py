@@ -226,7 +226,8 @@ def test_a_request_in_progress_gives_409_and_is_never_reported_as_absent(new_sit
     with gate.holding(route.send):
         duplicate = route.send()
         states = [
-            act("k", caller=caller).state for act in (site.landed.key_status, site.landed.tombstone)
+            act("k", caller=caller).state
+            for act in (site.landed.key_status_sync, site.landed.tombstone_sync)
         ]
     assert (*code_of(duplicate), duplicate.headers["retry-after"]) == (
         409,
@@ -240,7 +241,10 @@ def test_a_request_in_progress_gives_409_and_is_never_reported_as_absent(new_sit
 @both_forms
 def test_a_request_racing_with_a_tombstone_either_completes_or_gets_410(new_site, form):
     site = new_site(duplicate_wait=60)
-    route, block = Counted(site, form), partial(site.landed.tombstone, caller=f"ann-{site.name}")
+    route, block = (
+        Counted(site, form),
+        partial(site.landed.tombstone_sync, caller=f"ann-{site.name}"),
+    )
     block("start")
     with ThreadPoolExecutor(2) as pool:
         for key in map(str, range(5)):
@@ -268,13 +272,28 @@ def test_a_retry_gets_the_first_response_even_an_error_but_without_its_cookie(si
     assert retry.headers["idempotent-replayed"] == "true"
 
 
+def test_a_key_can_be_looked_up_and_blocked_from_an_event_loop(site):
+    route = Counted(site)
+    caller = f"ann-{site.name}"
+
+    async def block() -> list[KeyState]:
+        with pytest.raises(ConfigurationError, match=r"await landed\.tombstone"):
+            site.landed.tombstone_sync("k", caller=caller)
+        before = await site.landed.key_status("k", caller=caller)
+        after = await site.landed.tombstone("k", caller=caller)
+        return [before.state, after.state]
+
+    assert asyncio.run(block()) == [KeyState.ABSENT, KeyState.TOMBSTONED]
+    assert (route.send().status_code, route.starts) == (410, 0)
+
+
 def test_after_an_exception_every_retry_gets_a_final_500(site):
     route = Counted(site, before=lambda: 1 / 0)
     assert route.send().status_code == 500
     assert [code_of(route.send()) for _ in "ab"] == [(500, "outcome_unknown")] * 2
     assert "retry-after" not in route.send().headers
     assert route.starts == 1
-    assert site.landed.tombstone("k", caller=f"ann-{site.name}").state is KeyState.UNKNOWN
+    assert site.landed.tombstone_sync("k", caller=f"ann-{site.name}").state is KeyState.UNKNOWN
 
 
 def test_a_slow_request_is_unknown_until_it_ends_and_then_its_response_is_replayed(new_site):
@@ -380,7 +399,7 @@ def test_a_repeatable_route_runs_until_its_response_is_final_and_keeps_its_reque
         assert send().status_code == status
         assert code_of(send(content="other")) == (422, "idempotency_key_reused")
         assert code_of(send(headers=[("Landed-Expires", "1")])) == (408, "expired")
-        assert site.landed.tombstone("k", caller=f"ann-{site.name}").state is KeyState.UNKNOWN
+        assert site.landed.tombstone_sync("k", caller=f"ann-{site.name}").state is KeyState.UNKNOWN
     assert [send().status_code for _ in "ab"] == [final, final]
 
 
@@ -433,7 +452,8 @@ def test_a_rejection_discards_the_writes_and_is_final_unless_it_is_retryable(sit
     sent = [send() for _ in range(4)]
     assert [each.status_code for each in sent] == [409, 500, 402, 402]
     assert (sent[3].json(), sent[3].json()["left"], site.notes()) == (sent[2].json(), 0, [])
-    assert site.landed.key_status("k", caller=f"ann-{site.name}").state is KeyState.REJECTED
+    status = site.landed.key_status_sync("k", caller=f"ann-{site.name}")
+    assert (status.state, status.response.status_code) == (KeyState.REJECTED, 402)
 
 
 def test_a_fence_header_rejects_an_older_version_but_not_the_retry_of_one(site):

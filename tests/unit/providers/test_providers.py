@@ -430,7 +430,9 @@ def test_an_unparsable_webhook_body_is_returned_with_its_raw_bytes_and_an_error(
             Square(OLD),
             {"square-version": "2026-01-22"},
             b'{"merchant_id": "M1", "type": "payment.updated", "event_id": "6a8f5f28-54a1", "data": {"type": "payment", "id": "P1", "object": {"payment": {"id": "P1", "order_id": "O1"}}}}',
-            ProviderEvent("6a8f5f28-54a1", "payment.updated", subject="O1", version="2026-01-22"),
+            ProviderEvent(
+                "6a8f5f28-54a1", "payment.updated", subject="O1", schema_version="2026-01-22"
+            ),
         ),
         (
             Paystack(OLD),

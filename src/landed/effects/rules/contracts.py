@@ -77,7 +77,7 @@ class KeySupport:
 
     Attributes:
         header: The request header that carries the key.
-        format: The header's value, in which ``{key}`` stands for the key. Use ``'"{key}"'`` for a
+        format: The header's value, in which ``{key}`` stands for the key. Use ``'"{key}"'`` for an
             API that requires a quoted string. ``api.key`` is always the bare key.
         scope: Within what a key is unique, such as ``"account"``. Documentation that ``landed doctor``
             shows. Landed's keys are UUIDs, which are unique in any scope.
@@ -253,7 +253,7 @@ class Contract:
     key: KeySupport | None = None
     statuses: StatusMap = field(default_factory=StatusMap)
     stores_errors: StoredErrors | None = None
-    """The errors that the API stores under a key and replays: ``"none"``, ``"after_execution_began"`` or ``"all"``.
+    """The errors that the API stores under a key and replays.
 
     Documentation that ``landed doctor`` shows. An error after an unknown outcome is classified by the
     response itself, such as its ``Idempotent-Replayed`` header, and never by this field.
@@ -293,8 +293,6 @@ class Contract:
     @classmethod
     def from_document(cls, document: Mapping[str, Any], *, source: str) -> Contract:
         """Build the contract of a service from the document that its ``landed.fastapi.key_router`` publishes.
-
-        See rule K14 in docs/development/rules.
 
         Args:
             document: The parsed response of ``/.well-known/landed-api``.

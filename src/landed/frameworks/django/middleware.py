@@ -101,7 +101,7 @@ def _finish(attempt: RequestAttempt, response: Any) -> Any:
         attempt.record_body(response.content, is_last=True)
     attempt.finish_sync()
     if (replay := attempt.replay) is not None:
-        return HttpResponse(replay.body, status=replay.status, headers=dict(replay.headers))
+        return HttpResponse(replay.body, status=replay.status_code, headers=dict(replay.headers))
     return response
 
 

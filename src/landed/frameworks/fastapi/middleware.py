@@ -83,7 +83,7 @@ class AsgiAttempt(RequestAttempt):
             for message in self._withheld:
                 await self._send(message)
             return None
-        response = Response(replay.body, replay.status)
+        response = Response(replay.body, replay.status_code)
         for name, value in replay.headers:
             response.headers.append(name, value)
         return await response(scope, self._receive, self._send)

@@ -104,7 +104,7 @@ def _serve(app: Any, environ: dict[str, Any], start_response: Any) -> Iterable[b
             if replay is None:
                 start_response(*withheld[-1])
             else:
-                response = flask.Response(replay.body, replay.status, list(replay.headers))
+                response = flask.Response(replay.body, replay.status_code, list(replay.headers))
                 body = ClosingIterator(response(environ, start_response), close)
         elif length is None and attempt.keeps_key:
             is_streaming = True

@@ -170,7 +170,7 @@ def decide(
             external.decide(id, request.action, action.reason)
         elif entry["kind"] == unknown_requests.KIND:
             after["requests"] = _resolve_requests(db, action, chosen, response)
-            after["status"] = response and response.status
+            after["status"] = response and response.status_code
         else:
             _Resolver(db, registry, action, request.approver, value).apply(
                 id, chosen, decision.action

@@ -605,7 +605,7 @@ class PostgresProjection(Generic[S]):
                 f"The replicas of {self._name!r} have different settings: "
                 f"{_differences(row[0], self._config)}. Use the same settings in every replica "
                 "of the service. To change them, stop all replicas and restart the service with "
-                "--accept-config."
+                "overwrite_config=True."
             )
 
 
