@@ -199,6 +199,6 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
 @pytest.fixture(autouse=True)
 def _restore_encryption_keys() -> Iterator[None]:
     """Keys are process-wide. A later test would write payloads that its subprocess cannot read."""
-    before = list(keys._HELD)
+    before = list(keys._PROCESS_KEYS)
     yield
-    keys._HELD[:] = before
+    keys._PROCESS_KEYS[:] = before

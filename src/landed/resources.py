@@ -275,9 +275,9 @@ class Resources:
 
     # --- Registration
 
-    def choose_caller(self, given: Caller | None) -> Caller:
+    def choose_caller(self, route_caller: Caller | None) -> Caller:
         """Return a route's own ``caller``, or else the application's."""
-        caller: object = self.settings.caller if given is None else given
+        caller: object = self.settings.caller if route_caller is None else route_caller
         if callable(caller) or isinstance(caller, str):
             return caller
         raise ConfigurationError(
@@ -390,8 +390,8 @@ class Resources:
                     worker = create_worker(
                         self.runtime, grace=Grace(self.grace_s, is_embedded=True)
                     )
-                    running = asyncio.create_task(worker.run(), name="landed worker")
-                    stack.push_async_callback(lambda: running)
+                    worker_task = asyncio.create_task(worker.run(), name="landed worker")
+                    stack.push_async_callback(lambda: worker_task)
                     stack.callback(worker.stop)
             await stack.enter_async_context(self.expiring_responses())
             yield

@@ -92,7 +92,7 @@ def release(
 
 def erase(engine: Engine, app_context: AppContext, policy: retention.RetentionPolicy) -> None:
     """The housekeeper deletes everything that has expired, one batch per transaction."""
-    position: retention.Position | None = retention.Position()
+    position: retention.SweepPosition | None = retention.SweepPosition()
     while position is not None:
         batch = partial(retention.sweep, policy=policy, position=position)
         _, position = transact(engine, lambda conn, batch=batch: batch(app_context.on(conn)))

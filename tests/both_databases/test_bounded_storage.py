@@ -334,7 +334,7 @@ def test_a_duplicate_that_races_with_retention_deleting_the_original_is_not_stor
         "SELECT count(*) FROM pg_locks WHERE pg_backend_pid() = ANY (pg_blocking_pids(pid))"
     )
     with ThreadPoolExecutor(1) as pool, app_db.engine.connect() as conn:
-        position: retention.Position | None = retention.Position()
+        position: retention.SweepPosition | None = retention.SweepPosition()
         while position is not None:
             _, position = retention.sweep(app_db.on(conn), POLICY, position)
         duplicate = pool.submit(app_db.transact, lambda other: submit(app_db.on(other)))

@@ -411,7 +411,7 @@ def replay_skips_an_event(swap: Swap) -> None:
 
 @_rule("An erasure clears the keys of tasks", "they stay", "erased_text_is_gone")
 def keys_not_erased(swap: Swap) -> None:
-    swap(erasure, "task_identities", lambda db, ids: None)
+    swap(erasure, "erase_task_identities", lambda db, ids: None)
 
 
 @_rule(

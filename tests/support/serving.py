@@ -23,7 +23,7 @@ def served(app: Any, port: int = 0) -> Iterator[str]:
         thread.join(0.05)
     port = server.servers[0].sockets[0].getsockname()[1]
     # A server in a thread takes no signals, and its open streams look for them.
-    with patch("landed.dashboard.app.server_stops", lambda: server.should_exit):
+    with patch("landed.dashboard.app.is_server_stopping", lambda: server.should_exit):
         yield f"http://127.0.0.1:{port}"
         server.should_exit = True
         thread.join(60)

@@ -50,9 +50,9 @@ async def serve_admin(
         return reply if isinstance(reply, Reply) else await reply
 
     async def respond(request: Request) -> Response:
-        produced = asyncio.run_coroutine_threadsafe(produce(request.scope["path"]), loop)
+        future = asyncio.run_coroutine_threadsafe(produce(request.scope["path"]), loop)
         try:
-            reply = await asyncio.wait_for(asyncio.wrap_future(produced), RESPONSE_S)
+            reply = await asyncio.wait_for(asyncio.wrap_future(future), RESPONSE_S)
         except TimeoutError:
             reply = Reply(HTTPStatus.SERVICE_UNAVAILABLE, "stalled\n")
         return Response(reply.body, reply.status, reply.headers)
@@ -69,20 +69,20 @@ async def serve_admin(
         timeout_graceful_shutdown=1,
     )
     try:
-        listening = bind(host, port)
+        listener = bind(host, port)
     except OSError as error:
         raise ListenFailedError.of(host, port, error) from error
     server = uvicorn.Server(config)  # it installs signal handlers only on the main thread
-    with listening:
-        port = listening.getsockname()[1]
-        serving = asyncio.ensure_future(
-            on_thread(lambda: asyncio.run(server.serve([listening])), name="landed admin")
+    with listener:
+        port = listener.getsockname()[1]
+        server_task = asyncio.ensure_future(
+            on_thread(lambda: asyncio.run(server.serve([listener])), name="landed admin")
         )
         try:
             yield port
         finally:
             server.should_exit = True
-            await serving
+            await server_task
 
 
 class _Protocol(TimedProtocol):

@@ -52,13 +52,13 @@ def resolve_annotation(
     if annotation is inspect.Signature.empty:
         return Any
     inner = inspect.unwrap(function)
-    defined = getattr(inner, "__globals__", {})
-    missing = {name: kind for name, kind in (known or {}).items() if name not in defined}
+    module_names = getattr(inner, "__globals__", {})
+    missing = {name: kind for name, kind in (known or {}).items() if name not in module_names}
     holder = SimpleNamespace(
         __annotations__={"value": annotation},
         __type_params__=getattr(inner, "__type_params__", ()),
     )
-    return get_type_hints(holder, defined, missing, include_extras=include_extras)["value"]
+    return get_type_hints(holder, module_names, missing, include_extras=include_extras)["value"]
 
 
 def undefined_type(need: str, error: NameError) -> ConfigurationError:

@@ -93,13 +93,13 @@ class NonDecreasingClock:
         """
         with self._lock:
             wall_us = int(self._clock.wall_ms()) * 1000
-            passed_ms = self._clock.monotonic_ms() - self._anchor_ms
-            own_us = self._anchor_us + int(passed_ms * 1000)
-            if wall_us >= own_us - STEP_US:
+            elapsed_ms = self._clock.monotonic_ms() - self._anchor_ms
+            expected_us = self._anchor_us + int(elapsed_ms * 1000)
+            if wall_us >= expected_us - STEP_US:
                 self._last_us = max(self._last_us, wall_us)
                 self._anchor_us, self._anchor_ms = self._last_us, self._clock.monotonic_ms()
             else:
-                self._last_us = max(self._last_us, own_us)
+                self._last_us = max(self._last_us, expected_us)
             return self._last_us
 
     def not_below(self, stored_us: int) -> int:

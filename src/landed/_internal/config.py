@@ -118,7 +118,7 @@ def unwrap_setting(value: Any) -> Any:
     Any other value is returned unchanged.
     """
     if type(value) in (list, tuple):
-        return [unwrap_setting(one) for one in value]
+        return [unwrap_setting(item) for item in value]
     if hasattr(type(value), "get_secret_value"):
         return unwrap_setting(value.get_secret_value())
     return str(value) if hasattr(type(value), "unicode_string") else value
@@ -176,11 +176,11 @@ def redacted(address: str) -> str:
     Works for any scheme and for malformed input, because error messages show invalid URLs too.
     """
     if "//" not in address:
-        text = _FIELD.sub(_field, address)
+        text = _FIELD.sub(_mask_field, address)
         user, at, host = text.rpartition("@")
         return f"{HIDDEN}{at}{host}" if ":" in user else text
     first, *pairs = re.split(r"(?=[?&])", address)
-    scheme, slashes, rest = "".join([first, *map(_pair, pairs)]).partition("//")
+    scheme, slashes, rest = "".join([first, *map(_mask_query_parameter, pairs)]).partition("//")
     # Split at the last @, because an unencoded password can contain any character.
     _, at, host = rest.rpartition("@")
     return f"{scheme}{slashes}{HIDDEN if at else ''}{at}{host}"
@@ -220,7 +220,9 @@ def log_exception(
 ) -> None:
     """Log an error with its traceback. If that has something to mask, it is logged as text instead."""
     parts = [] if error is None else traceback.format_exception(error)
-    if all(prepare_error(one) == one for one in parts if not one.lstrip(" |").startswith('File "')):
+    if all(
+        prepare_error(part) == part for part in parts if not part.lstrip(" |").startswith('File "')
+    ):
         logger.log(level, message, *args, exc_info=error)
     else:
         logger.log(level, f"{message}\n%s", *args, prepare_error("".join(parts)))  # noqa: G004
@@ -241,18 +243,18 @@ def redacted_in(message: str, words: Iterable[str]) -> str:
     """
     for word in words:
         for address in (word, word.partition("=")[2]):
-            if address and (shown := redacted(address)) != address:
-                message = message.replace(address, shown)
+            if address and (masked := redacted(address)) != address:
+                message = message.replace(address, masked)
     return message
 
 
-def _pair(pair: str) -> str:
+def _mask_query_parameter(pair: str) -> str:
     name, equals, _ = pair.partition("=")
     return f"{name}={HIDDEN}" if equals and _SECRET.search(unquote(name)) else pair
 
 
-def _field(found: re.Match[str]) -> str:
-    return f"{found['name']}={HIDDEN}" if _SECRET.search(found["name"]) else found[0]
+def _mask_field(match: re.Match[str]) -> str:
+    return f"{match['name']}={HIDDEN}" if _SECRET.search(match["name"]) else match[0]
 
 
 # --- Advice for a database URL that does not work.

@@ -131,9 +131,9 @@ def _start_logger() -> logging.Logger:
 
     @atexit.register
     def flush() -> None:
-        waiting = threading.Thread(target=records.join, daemon=True)
-        waiting.start()
-        waiting.join(FLUSHED_WITHIN_S)
+        flusher = threading.Thread(target=records.join, daemon=True)
+        flusher.start()
+        flusher.join(FLUSHED_WITHIN_S)
 
     return logger
 
@@ -148,10 +148,12 @@ def _json_line(at: str, name: str, fields: Mapping[str, object]) -> str:
 
 
 def _text_line(at: str, name: str, fields: Mapping[str, object]) -> str:
-    return " ".join([at, name, *(f"{key}={_word(value)}" for key, value in fields.items())])
+    return " ".join(
+        [at, name, *(f"{key}={_quote_if_needed(value)}" for key, value in fields.items())]
+    )
 
 
-def _word(value: object) -> str:
+def _quote_if_needed(value: object) -> str:
     text = str(value)
     is_plain = text and text.isprintable() and not any(c in text for c in ' "=')
     return text if is_plain else json.dumps(text)

@@ -148,7 +148,7 @@ def _check_depth(data: bytes, depth_max: int) -> None:
             )
 
 
-def _unrepeated(pairs: list[tuple[str, Json]]) -> dict[str, Json]:
+def _reject_repeated_members(pairs: list[tuple[str, Json]]) -> dict[str, Json]:
     members = dict(pairs)
     if len(members) != len(pairs):
         raise NotExactError(
@@ -172,15 +172,15 @@ def _finite_float(text: str) -> float:
     return number
 
 
-def _no_constant(text: str) -> Json:
+def _reject_constant(text: str) -> Json:
     raise NotExactError("number_out_of_domain", text)
 
 
 _DECODER: Final = json.JSONDecoder(
-    object_pairs_hook=_unrepeated,
+    object_pairs_hook=_reject_repeated_members,
     parse_int=_exact_int,
     parse_float=_finite_float,
-    parse_constant=_no_constant,
+    parse_constant=_reject_constant,
 )
 
 
@@ -192,7 +192,7 @@ def _write(value: Json, depth: int, pieces: list[str]) -> None:
     elif value is None or value is True or value is False:
         pieces.append(json.dumps(value))
     elif isinstance(value, int | float):
-        pieces.append(_number(value))
+        pieces.append(_format_number(value))
     elif isinstance(value, Mapping):
         separator = "{"
         # RFC 8785 sorts by UTF-16 code units.
@@ -226,7 +226,7 @@ def _write(value: Json, depth: int, pieces: list[str]) -> None:
         )
 
 
-def _number(value: float) -> str:
+def _format_number(value: float) -> str:
     """Format a number for canonical JSON (RFC 8785).
 
     Unlike the RFC, this does not round integers above 2**53.

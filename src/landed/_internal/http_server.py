@@ -45,7 +45,7 @@ async def serve(
             an IP address or ``localhost``, which prevents DNS rebinding attacks.
     """
     config = uvicorn.Config(
-        _Open(app) if is_open else app,
+        _HostCheck(app) if is_open else app,
         lifespan="on" if running is None else "off",
         log_config=None,
         access_log=False,
@@ -65,7 +65,7 @@ async def serve(
         await server.serve(sockets=[listening])
 
 
-class _Open:
+class _HostCheck:
     """ASGI middleware that prevents DNS rebinding by rejecting unexpected ``Host`` headers."""
 
     def __init__(self, app: Any) -> None:
@@ -88,27 +88,29 @@ class TimedProtocol(H11Protocol):
     Otherwise, a few hundred idle connections could use up the connection limit.
     """
 
-    _looking: asyncio.TimerHandle | None = None
-    _known: object = None
+    _timer: asyncio.TimerHandle | None = None
+    _previous_request: object = None
     """The current request at the previous check."""
 
     def connection_made(self, transport: asyncio.Transport) -> None:  # type: ignore[override]
         super().connection_made(transport)
-        self._looking = self.loop.call_later(REQUEST_S, self._look)
+        self._timer = self.loop.call_later(REQUEST_S, self._check_progress)
 
     def connection_lost(self, exc: Exception | None) -> None:
-        if self._looking is not None:
-            self._looking.cancel()
+        if self._timer is not None:
+            self._timer.cancel()
         super().connection_lost(exc)
 
-    def _look(self) -> None:
+    def _check_progress(self) -> None:
         request: RequestResponseCycle | None = self.cycle
-        is_served = request is not None and not (request.more_body or request.response_complete)
-        if request is self._known and not is_served:
+        is_being_served = request is not None and not (
+            request.more_body or request.response_complete
+        )
+        if request is self._previous_request and not is_being_served:
             self.transport.abort()
             return
-        self._known = request
-        self._looking = self.loop.call_later(REQUEST_S, self._look)
+        self._previous_request = request
+        self._timer = self.loop.call_later(REQUEST_S, self._check_progress)
 
 
 class _Server(uvicorn.Server):

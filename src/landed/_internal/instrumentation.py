@@ -40,7 +40,7 @@ class SpanUpdater(Protocol):
 
 def span(name: str, **attributes: object) -> AbstractContextManager[SpanUpdater]:
     """Return a context manager that records a span, including any exception raised in it."""
-    return _recorded(_TRACE, name, attributes) if _is_traced() else _UNTRACED
+    return _record_span(_TRACE, name, attributes) if _is_traced() else _UNTRACED
 
 
 def continue_trace(
@@ -51,7 +51,7 @@ def continue_trace(
         return _UNTRACED
     # Not the current context: that of a worker belongs to whatever started the worker.
     parent = _propagator().extract({"traceparent": traceparent or ""})
-    return _recorded(_TRACE, name, attributes, parent)
+    return _record_span(_TRACE, name, attributes, parent)
 
 
 def link_traces(
@@ -60,9 +60,13 @@ def link_traces(
     """Return a context manager that starts a new trace, with a link to each ``traceparent``."""
     if not _is_traced():
         return _UNTRACED
-    parents = [_propagator().extract({"traceparent": one}) for one in traceparents if one]
-    links = [_TRACE.Link(_TRACE.get_current_span(one).get_span_context()) for one in parents]
-    return _recorded(_TRACE, name, attributes, _CONTEXT.Context(), links)
+    parents = [
+        _propagator().extract({"traceparent": traceparent})
+        for traceparent in traceparents
+        if traceparent
+    ]
+    links = [_TRACE.Link(_TRACE.get_current_span(parent).get_span_context()) for parent in parents]
+    return _record_span(_TRACE, name, attributes, _CONTEXT.Context(), links)
 
 
 @contextmanager
@@ -99,7 +103,7 @@ def _propagator() -> Any:
 def record_effect_enqueued(effect_id: object, key: str) -> None:
     """Add an event to the current tracing span, recording that an effect was enqueued."""
     if _is_traced():
-        attributes = _named({"effect": effect_id, "key": key})
+        attributes = _to_span_attributes({"effect": effect_id, "key": key})
         _TRACE.get_current_span().add_event("landed.effect.requested", attributes)
 
 
@@ -117,32 +121,32 @@ _UNTRACED: Final = nullcontext(_ignore)
 
 
 @contextmanager
-def _recorded(
+def _record_span(
     trace: Any, name: str, attributes: dict[str, object], parent: Any = None, links: Any = None
 ) -> Iterator[SpanUpdater]:
     tracer = trace.get_tracer("landed")
     with (
         suppress_spans(is_suppressed=False),
         tracer.start_as_current_span(
-            name, parent, attributes=_named(attributes), links=links
+            name, parent, attributes=_to_span_attributes(attributes), links=links
         ) as current,
     ):
 
         def update(*, error: str | None = None, **attributes: object) -> None:
-            current.set_attributes(_named(attributes))
+            current.set_attributes(_to_span_attributes(attributes))
             if error is not None:
                 current.set_status(trace.StatusCode.ERROR, error)
 
         yield update
 
 
-def _named(attributes: dict[str, object]) -> dict[str, str | int | list[str]]:
+def _to_span_attributes(attributes: dict[str, object]) -> dict[str, str | int | list[str]]:
     """Prefix span attribute names with ``landed.``, and convert the values for OpenTelemetry."""
-    named: dict[str, str | int | list[str]] = {}
+    converted: dict[str, str | int | list[str]] = {}
     for name, value in attributes.items():
         if isinstance(value, Sequence) and not isinstance(value, str):
-            texts = [str(one) for one in value]
-            named[f"landed.{name}"] = texts[0] if len(texts) == 1 else texts
+            texts = [str(item) for item in value]
+            converted[f"landed.{name}"] = texts[0] if len(texts) == 1 else texts
         elif value is not None:
-            named[f"landed.{name}"] = value if isinstance(value, int) else str(value)
-    return named
+            converted[f"landed.{name}"] = value if isinstance(value, int) else str(value)
+    return converted

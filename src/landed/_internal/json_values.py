@@ -27,8 +27,8 @@ def dump_model(model: Any) -> tuple[Any, bool]:
     dumped = model.model_dump(mode="json", by_alias=True)
     try:
         # A computed field is no input, so a model that forbids extra fields would reject it.
-        given = model.model_dump_json(by_alias=True, round_trip=True)
-        restored = type(model).model_validate_json(given)
+        text = model.model_dump_json(by_alias=True, round_trip=True)
+        restored = type(model).model_validate_json(text)
     except Exception:  # noqa: BLE001  # a validator of the application may raise anything
         return dumped, False
     return dumped, restored.model_dump(mode="json", by_alias=True) == dumped
@@ -49,7 +49,9 @@ def _rename(value: Any, dumped: Any) -> Any:
         renamed = {}
         for name, item in dumped.items():
             alias = getattr(type(value).model_fields.get(name), "validation_alias", None)
-            names = [one for one in getattr(alias, "choices", [alias]) if isinstance(one, str)]
+            names = [
+                choice for choice in getattr(alias, "choices", [alias]) if isinstance(choice, str)
+            ]
             renamed[names[0] if names else name] = _rename(getattr(value, name, None), item)
         return renamed
     if isinstance(value, dict) and isinstance(dumped, dict) and len(value) == len(dumped):

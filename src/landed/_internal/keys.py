@@ -113,7 +113,7 @@ class PayloadKeys:
     """
 
     def __init__(self, keys: Sequence[str] = ()) -> None:
-        self._ciphers: dict[bytes, Fernet] = dict(map(_cipher, keys))
+        self._ciphers: dict[bytes, Fernet] = dict(map(_create_cipher, keys))
         self.newest = next(iter(self._ciphers), None)
         """The name of the key used for encryption, if any."""
 
@@ -144,11 +144,11 @@ class PayloadKeys:
         """Decrypt a stored payload. Return an ``UnreadablePayload`` on failure."""
         if not stored.startswith(MARK):
             return stored
-        begin = len(MARK) + NAME_BYTES
-        name = stored[len(MARK) : begin]
-        kept = stored[begin:]
+        content_start = len(MARK) + NAME_BYTES
+        name = stored[len(MARK) : content_start]
+        content = stored[content_start:]
         if name == PLAIN:
-            return kept
+            return content
         if name not in self._ciphers:
             return UnreadablePayload(
                 stored,
@@ -160,7 +160,7 @@ class PayloadKeys:
         from cryptography.fernet import InvalidToken  # noqa: PLC0415  # an extra
 
         try:
-            plain = self._ciphers[name].decrypt(base64.urlsafe_b64encode(kept))
+            plain = self._ciphers[name].decrypt(base64.urlsafe_b64encode(content))
         except InvalidToken:
             return UnreadablePayload(
                 stored, f"it was modified after encryption with key {name.hex()}"
@@ -180,12 +180,12 @@ class PayloadKeys:
         if not stored.startswith(TEXT_MARK):
             return stored
         try:
-            found = self.read(base64.b64decode(stored.removeprefix(TEXT_MARK), validate=True))
-            if isinstance(found, bytes):
-                return found.decode()
+            payload = self.read(base64.b64decode(stored.removeprefix(TEXT_MARK), validate=True))
+            if isinstance(payload, bytes):
+                return payload.decode()
         except ValueError:  # plain text that happens to start with the prefix
             return stored
-        unreadable = UnreadableText(f"(cannot be decrypted: {found.why})")
+        unreadable = UnreadableText(f"(cannot be decrypted: {payload.why})")
         unreadable.stored = stored
         return unreadable
 
@@ -203,7 +203,7 @@ def key_named(beginning: bytes | str) -> str:
     return beginning[len(MARK) :][:NAME_BYTES].hex()
 
 
-def _cipher(key: str) -> tuple[bytes, Fernet]:
+def _create_cipher(key: str) -> tuple[bytes, Fernet]:
     require_package("cryptography", f"encrypt payloads with {ENVIRONMENT}")
     from cryptography.fernet import Fernet  # noqa: PLC0415  # an extra
 
@@ -221,7 +221,7 @@ def _cipher(key: str) -> tuple[bytes, Fernet]:
 
 
 _ALTCHARS: Final = (b"+/", b"-_")
-_HELD: Final[list[PayloadKeys]] = []
+_PROCESS_KEYS: Final[list[PayloadKeys]] = []
 """This process's keys, once configured."""
 
 
@@ -230,9 +230,9 @@ def get_encryption_keys() -> PayloadKeys:
 
     If none were set, they are read from the environment variable ``LANDED_ENCRYPTION_KEYS``.
     """
-    if not _HELD:
-        _HELD.append(PayloadKeys(read_secret(ENVIRONMENT).split()))
-    return _HELD[0]
+    if not _PROCESS_KEYS:
+        _PROCESS_KEYS.append(PayloadKeys(read_secret(ENVIRONMENT).split()))
+    return _PROCESS_KEYS[0]
 
 
 def set_encryption_keys(keys: Sequence[str] | None) -> None:
@@ -248,13 +248,13 @@ def set_encryption_keys(keys: Sequence[str] | None) -> None:
         get_encryption_keys()
         return
     keys = unwrap_setting(keys)
-    given = PayloadKeys([keys] if isinstance(keys, str) else keys)
-    if _HELD and _HELD[0] != given and _HELD[0].newest is not None:
+    new_keys = PayloadKeys([keys] if isinstance(keys, str) else keys)
+    if _PROCESS_KEYS and _PROCESS_KEYS[0] != new_keys and _PROCESS_KEYS[0].newest is not None:
         raise ConfigurationError(
             "This process already uses different encryption keys. Pass the same "
             f"encryption_keys= everywhere, or set only {ENVIRONMENT}."
         )
-    _HELD[:] = [given]
+    _PROCESS_KEYS[:] = [new_keys]
 
 
 def read_secret(name: str) -> str:
@@ -269,12 +269,12 @@ def read_secret(name: str) -> str:
         return text
     if path := read_setting(f"{name}_FILE"):
         try:
-            found = Path(path).read_text(encoding="utf-8").strip()
+            secret = Path(path).read_text(encoding="utf-8").strip()
         except (OSError, UnicodeError) as e:
             raise ConfigurationError(f"{name}_FILE cannot be read: {e}") from None
-        if not found:  # a failed secret mount must not look like an unset secret
+        if not secret:  # a failed secret mount must not look like an unset secret
             raise ConfigurationError(f"{name}_FILE points to an empty file: {path}")
-        return found
+        return secret
     return ""
 
 
@@ -284,7 +284,7 @@ DIGEST_KEY_VARIABLE: Final = "LANDED_DIGEST_KEY"
 KEY_BYTES_MIN: Final = 16
 
 
-def load_digest_key(given: bytes | None) -> bytes | None:
+def load_digest_key(key: bytes | None) -> bytes | None:
     """Return the secret that Landed uses to hash payloads, or ``None`` if none is configured.
 
     The secret is taken from ``given``, ``LANDED_DIGEST_KEY`` or the file named by
@@ -293,13 +293,13 @@ def load_digest_key(given: bytes | None) -> bytes | None:
     Raises:
         ConfigurationError: The secret is shorter than 16 bytes, or its file cannot be read.
     """
-    if given is not None:
-        return _checked(given, "digest_key=")
+    if key is not None:
+        return _check_digest_key(key, "digest_key=")
     text = read_secret(DIGEST_KEY_VARIABLE)
-    return _checked(text.encode(), DIGEST_KEY_VARIABLE) if text else None
+    return _check_digest_key(text.encode(), DIGEST_KEY_VARIABLE) if text else None
 
 
-def _checked(key: bytes, where: str) -> bytes:
+def _check_digest_key(key: bytes, where: str) -> bytes:
     if len(key) < KEY_BYTES_MIN:
         raise ConfigurationError(
             f"{where}: the digest key must have at least {KEY_BYTES_MIN} bytes, but has {len(key)}."

@@ -47,7 +47,7 @@ def check_auth(auth: Callable[..., object] | None) -> None:
         markers.append(parameter.default)
         with suppress(NameError, TypeError):  # an annotation that only a type checker can resolve
             markers += get_args(resolve_annotation(auth, parameter.annotation, include_extras=True))
-    if any(is_instance_of(one, "fastapi", "Depends") for one in markers):
+    if any(is_instance_of(marker, "fastapi", "Depends") for marker in markers):
         raise ConfigurationError(
             f"auth={getattr(auth, '__name__', auth)} uses Depends, but the dashboard calls it with only "
             "the request. Pass a function such as `def staff(request: Request) -> Operator | None`, "

@@ -144,7 +144,7 @@ async def on_thread(
     future: asyncio.Future[R] = loop.create_future()
     context = contextvars.copy_context()
 
-    def _settle(result: R | None, error: BaseException | None) -> None:
+    def _complete(result: R | None, error: BaseException | None) -> None:
         if future.done():
             if on_late is not None and error is None:
                 on_late(result)
@@ -161,7 +161,7 @@ async def on_thread(
         except BaseException as e:  # noqa: BLE001  # re-raised in the awaiting task
             error = e
         with suppress(RuntimeError):  # the loop is closed, so no task is waiting
-            loop.call_soon_threadsafe(_settle, result, error)
+            loop.call_soon_threadsafe(_complete, result, error)
 
     threading.Thread(target=_run, name=name, daemon=True).start()
     return await future
@@ -241,7 +241,8 @@ def on_stop_signal(callback: Callable[[signal.Signals], object]) -> None:
     for number in (signal.SIGTERM, signal.SIGINT):
         if sys.platform == "win32":
             signal.signal(
-                number, lambda sent, _: loop.call_soon_threadsafe(callback, signal.Signals(sent))
+                number,
+                lambda received, _: loop.call_soon_threadsafe(callback, signal.Signals(received)),
             )
         else:
             loop.add_signal_handler(number, callback, number)

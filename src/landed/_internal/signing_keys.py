@@ -12,7 +12,7 @@ from landed._internal.errors import ConfigurationError
 SECRET_BYTES_MIN: Final = 16
 """Shorter secrets can be guessed."""
 PUBLIC_BYTES: Final = 32
-_ISSUED: Final = {"secret": b"whsec_", "public": b"whpk_"}
+_PREFIXES: Final = {"secret": b"whsec_", "public": b"whpk_"}
 """The Standard Webhooks prefix of a base64-encoded key, by field."""
 
 
@@ -51,12 +51,12 @@ class SigningKey:
     @property
     def standard_secret(self) -> bytes:
         """The signing key's secret, base64-decoded if it has the ``whsec_`` prefix."""
-        return _as_issued("secret", self.secret, self.id)
+        return _decode_key("secret", self.secret, self.id)
 
     @property
     def standard_public(self) -> bytes:
         """The public key, base64-decoded if it has the ``whpk_`` prefix."""
-        return _as_issued("public", self.public, self.id)
+        return _decode_key("public", self.public, self.id)
 
     def is_valid_at(self, now_us: int) -> bool:
         """Return whether this webhook signing key is valid at a time given in Unix microseconds."""
@@ -86,8 +86,8 @@ def check_secret(secret: bytes, where: str) -> None:
         )
 
 
-def _as_issued(name: str, value: bytes, id: str) -> bytes:
-    prefix = _ISSUED[name]
+def _decode_key(name: str, value: bytes, id: str) -> bytes:
+    prefix = _PREFIXES[name]
     if not value.startswith(prefix):
         return value
     text = value.removeprefix(prefix).strip()

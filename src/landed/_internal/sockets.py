@@ -89,14 +89,14 @@ def bind_unix(path: str) -> socket.socket:
         if Path(path).is_socket():
             with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as other:
                 other.setblocking(False)  # its queue may be full
-                is_left_over = other.connect_ex(path) == errno.ECONNREFUSED
-            if is_left_over:  # otherwise bind() reports that the address is in use
+                is_stale = other.connect_ex(path) == errno.ECONNREFUSED
+            if is_stale:  # otherwise bind() reports that the address is in use
                 Path(path).unlink()
-        before = os.umask(0o117)
+        previous_umask = os.umask(0o117)
         try:
             listening.bind(path)
         finally:
-            os.umask(before)
+            os.umask(previous_umask)
     except OSError:
         listening.close()
         raise
@@ -111,8 +111,8 @@ def raise_backlog(sockets: Iterable[Listening]) -> None:
     for listening in sockets:
         if listening.fileno() < 0:
             continue  # simulated socket
-        with socket.socket(fileno=socket.dup(listening.fileno())) as same:
-            same.listen(WAITING_MAX)
+        with socket.socket(fileno=socket.dup(listening.fileno())) as duplicate:
+            duplicate.listen(WAITING_MAX)
 
 
 # --- TLS 1.3 contexts for servers and clients.
@@ -166,8 +166,8 @@ def load_certificate(context: ssl.SSLContext, certificate: Path, key: Path) -> N
     """
     try:
         # Try a temporary context first, because a failed load discards the old certificate.
-        for one in (ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER), context):
-            one.load_cert_chain(certificate, key, password=_no_password)
+        for target in (ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER), context):
+            target.load_cert_chain(certificate, key, password=_no_password)
     except (OSError, ValueError) as error:
         raise ConfigurationError(
             f"Cannot load {certificate} and {key} as a PEM certificate and its key: {error}"

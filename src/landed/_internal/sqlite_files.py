@@ -17,7 +17,7 @@ from landed._internal.errors import StorageError
 from landed._internal.process import keep_open
 
 _SUFFIXES: Final = ("", "-wal", "-shm")
-_HELD: Final = (("", 0x4000_0002, 510), ("-shm", 128, 1))
+_LOCKED_RANGES: Final = (("", 0x4000_0002, 510), ("-shm", 128, 1))
 """The bytes that SQLite itself locks for as long as a database is open (its os_unix.c)."""
 
 
@@ -40,7 +40,7 @@ class OpenFiles:
             other connections to the database before calling ``close``.
     """
 
-    __slots__ = ("__weakref__", "_found", "_held", "_path")
+    __slots__ = ("__weakref__", "_identities", "_lock_descriptors", "_path")
 
     def __init__(self, path: str | os.PathLike[str], *, is_sole: bool) -> None:
         """Record the identity of the database's files, so that ``check`` can detect a replacement.
@@ -48,13 +48,15 @@ class OpenFiles:
         The connection must have been used, because SQLite opens the files lazily.
         """
         self._path = os.fspath(path)
-        self._found = {name: _identity(name) for name in [self._path + end for end in _SUFFIXES]}
-        self._held: list[int] = []
+        self._identities = {
+            name: _identity(name) for name in [self._path + suffix for suffix in _SUFFIXES]
+        }
+        self._lock_descriptors: list[int] = []
         if is_sole and sys.platform == "linux":
-            for end, start, length in _HELD:
+            for suffix, start, length in _LOCKED_RANGES:
                 with suppress(OSError):  # a file system without such locks
-                    descriptor = os.open(self._path + end, os.O_RDONLY)
-                    self._held.append(descriptor)
+                    descriptor = os.open(self._path + suffix, os.O_RDONLY)
+                    self._lock_descriptors.append(descriptor)
                     _set_lock(descriptor, start, length, is_locked=True)
 
     def check(self, connection: sqlite3.Connection) -> None:
@@ -66,8 +68,8 @@ class OpenFiles:
         Raises:
             StorageError: A file was removed, renamed or replaced. The commit's outcome is unknown.
         """
-        for name, found in self._found.items():
-            if found is not None and _identity(name) != found:
+        for name, identity in self._identities.items():
+            if identity is not None and _identity(name) != identity:
                 if not self.is_replaced():
                     with suppress(sqlite3.Error):
                         connection.execute("PRAGMA busy_timeout = 5000").fetchall()  # for readers
@@ -86,7 +88,7 @@ class OpenFiles:
         If the write-ahead log was replaced, ``connection`` stays open. Closing it would delete the
         new log, which belongs to another process.
         """
-        for descriptor in self._held:
+        for descriptor in self._lock_descriptors:
             with suppress(OSError):
                 _set_lock(descriptor, 0, 0, is_locked=False)
         if self.is_replaced():
@@ -100,23 +102,23 @@ class OpenFiles:
 
         This is safe in a forked child: no unlock is requested, so the parent keeps its locks.
         """
-        while self._held:
-            os.close(self._held.pop())
+        while self._lock_descriptors:
+            os.close(self._lock_descriptors.pop())
 
     def is_replaced(self) -> bool:
         """Return whether the database's ``-wal`` file was replaced since the database was opened."""
         name = self._path + "-wal"
         # None with a rollback journal, which may be switched to WAL later.
-        found = self._found[name]
-        return found is not None and _identity(name) not in {None, found}
+        identity = self._identities[name]
+        return identity is not None and _identity(name) not in {None, identity}
 
 
 def _identity(name: str) -> tuple[int, int] | None:
     try:
-        found = os.stat(name)  # noqa: PTH116  # runs for every commit, and Path doubles the cost
+        status = os.stat(name)  # noqa: PTH116  # runs for every commit, and Path doubles the cost
     except OSError:
         return None
-    return found.st_dev, found.st_ino
+    return status.st_dev, status.st_ino
 
 
 def _set_lock(descriptor: int, start: int, length: int, *, is_locked: bool) -> None:

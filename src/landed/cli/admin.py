@@ -45,13 +45,13 @@ def remove_handler(
     """
     from landed.ops import releases
 
-    found = db.transact_sync(lambda tx: releases.retire(tx.conn, name))
-    if not found:
+    removed = db.transact_sync(lambda tx: releases.retire(tx.conn, name))
+    if not removed:
         raise ConfigurationError(
             f"No function named {name!r} is registered in this database. Check the name of the "
             "handler, job or effect."
         )
-    return CommandResult({"removed": found}, [f"Removed: {', '.join(found)}"])
+    return CommandResult({"removed": removed}, [f"Removed: {', '.join(removed)}"])
 
 
 @command(admin)
@@ -80,29 +80,31 @@ def _encrypt(database: Database) -> CommandResult:
         raise ConfigurationError(
             f"There is no encryption key. Set {ENVIRONMENT} to the application's keys."
         )
-    written = 0
+    row_count = 0
 
     def show_progress(rows: int) -> None:
-        nonlocal written
-        written += rows
+        nonlocal row_count
+        row_count += rows
         if rows:
-            typer.echo(f"{written:,} rows", err=True)
+            typer.echo(f"{row_count:,} rows", err=True)
 
     database.ping()
     for tables in _existing_tables(database):
         reencrypt_stored(database, tables.metadata, show_progress)
-    is_out = overwrite_erased(database.engine)
-    left = keys_needed(database)
-    others = {name: count for name, count in left.items() if name != newest.hex()}
+    is_overwritten = overwrite_erased(database.engine)
+    counts_by_key = keys_needed(database)
+    other_keys = {name: count for name, count in counts_by_key.items() if name != newest.hex()}
     lines = (
         [f"All payloads are encrypted with key {newest.hex()}."]
-        if not others
-        else format_key_counts(left)
+        if not other_keys
+        else format_key_counts(counts_by_key)
     )
-    if not is_out:
+    if not is_overwritten:
         lines.append(STILL_IN_FILE)
     return CommandResult(
-        {"written": written, "keys": dict(left)}, lines, is_success=is_out and not others
+        {"written": row_count, "keys": dict(counts_by_key)},
+        lines,
+        is_success=is_overwritten and not other_keys,
     )
 
 
@@ -124,18 +126,20 @@ def digest_key(
     from landed.db.tables import DIGEST_KEY
 
     if not is_confirmed:
-        is_there = db.read_sync(lambda tx: key_values.read(tx.conn, DIGEST_KEY)) is not None
+        is_stored = db.read_sync(lambda tx: key_values.read(tx.conn, DIGEST_KEY)) is not None
         line = (
             "The digest key is stored in this database. Pass --export to move it out."
-            if is_there
+            if is_stored
             else "The digest key is not in this database."
         )
-        return CommandResult({"is_kept_here": is_there}, [line])
-    found = db.transact_sync(lambda tx: key_values.export_digest_key(tx.conn))
+        return CommandResult({"is_kept_here": is_stored}, [line])
+    exported_key = db.transact_sync(lambda tx: key_values.export_digest_key(tx.conn))
     line = (
-        "The digest key is not in this database." if found is None else f"LANDED_DIGEST_KEY={found}"
+        "The digest key is not in this database."
+        if exported_key is None
+        else f"LANDED_DIGEST_KEY={exported_key}"
     )
-    return CommandResult({"digest_key": found}, [line])
+    return CommandResult({"digest_key": exported_key}, [line])
 
 
 @command(admin)
@@ -182,7 +186,9 @@ def keys_needed(database: Database) -> Counter[str]:
 
     existing = _existing_tables(database)
     return database.read_sync(
-        lambda db: sum((count_by_key(db.conn, one.metadata) for one in existing), Counter())
+        lambda db: sum(
+            (count_by_key(db.conn, table_set.metadata) for table_set in existing), Counter()
+        )
     )
 
 
@@ -209,9 +215,11 @@ def _existing_tables(database: Database) -> list[TableSet]:
     from landed.db import migrations
     from landed.idempotency.tables import TABLES
 
-    known = (migrations.CORE, TABLES)
+    table_sets = (migrations.CORE, TABLES)
     return database.read_sync(
-        lambda db: [one for one in known if migrations.read_version(db.conn, one)]
+        lambda db: [
+            table_set for table_set in table_sets if migrations.read_version(db.conn, table_set)
+        ]
     )
 
 
@@ -257,6 +265,6 @@ def usage(db: OpenedDatabase) -> CommandResult:
     tables = db.read_sync(lambda tx: usage.usage(tx.conn))
     lines = [f"{'table':<28}{'rows':>12}{'bytes':>16}{'per row':>9}  policy"]
     for table, rows, size, policy in tables:
-        total, each = ("?", "?") if size is None else (f"{size:,}", f"{size // max(rows, 1):,}")
-        lines += [f"{table:<28}{rows:>12,}{total:>16}{each:>9}  {policy}"] if rows else []
-    return CommandResult([one._asdict() for one in tables], lines)
+        total, per_row = ("?", "?") if size is None else (f"{size:,}", f"{size // max(rows, 1):,}")
+        lines += [f"{table:<28}{rows:>12,}{total:>16}{per_row:>9}  {policy}"] if rows else []
+    return CommandResult([table_usage._asdict() for table_usage in tables], lines)

@@ -25,7 +25,7 @@ def explain_aggregate(
 
     if (history := run_blocking(find())) is None:
         return CommandResult([], [])
-    lines = _format(history)
+    lines = _format_history(history)
     if history.events:
         if not reveal:
             lines.append("  To see its state and the fields of its events, add --reveal")
@@ -33,18 +33,18 @@ def explain_aggregate(
             lines.append("  This was not audited, because no database has Landed's tables")
         else:
             db.act(record_reveal, action, history)
-    events = [one._asdict() for one in history.events]
+    events = [event._asdict() for event in history.events]
     document = {"kind": AGGREGATE, **history._asdict(), "events": events}
     return CommandResult([document], lines, is_success=history.problem is None)
 
 
-def _format(history: History) -> list[str]:
+def _format_history(history: History) -> list[str]:
     summary = f"is at version {len(history.events)}" if history.events else "has no history to show"
     lines = [f"{history.subject} {summary}", f"  {AGGREGATE} {history.id}"]
-    for one in history.events:
-        caller = "" if one.caller is None else f", by {one.caller}"
-        payload = "" if one.payload is None else f": {one.payload}"
-        lines.append(f"  {when(one.at_us)}  {one.version}  {one.name}{caller}{payload}")
+    for event in history.events:
+        caller = "" if event.caller is None else f", by {event.caller}"
+        payload = "" if event.payload is None else f": {event.payload}"
+        lines.append(f"  {when(event.at_us)}  {event.version}  {event.name}{caller}{payload}")
     if history.state is not None:
         lines.append(f"  state: {history.state}")
     if history.problem is not None:

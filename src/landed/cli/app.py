@@ -28,7 +28,7 @@ from landed._internal.version import __version__
 EXIT_FAILED: Final = 1
 EXIT_MISUSED: Final = 2
 EXIT_INTERRUPTED: Final = 130
-_MISUSED: Final[Any] = typer.BadParameter.__mro__[2]
+_USAGE_ERROR: Final[Any] = typer.BadParameter.__mro__[2]
 """``ClickException``, whose module differs between versions of typer."""
 
 COMMANDS: Final = {
@@ -89,16 +89,16 @@ class Commands(TyperGroup):
         if cmd_name not in _BY_NAME:
             return None
         module, line = _BY_NAME[cmd_name]
-        found = getattr(
+        implementation = getattr(
             import_module(module if "." in module else f"landed.cli.{module}"),
             cmd_name.replace("-", "_"),
         )
         holder = typer.Typer(add_completion=False, rich_markup_mode=None)
         holder.callback()(lambda: None)  # otherwise typer collapses a group of one command
-        if isinstance(found, typer.Typer):
-            holder.add_typer(found, name=cmd_name, help=line, no_args_is_help=True)
+        if isinstance(implementation, typer.Typer):
+            holder.add_typer(implementation, name=cmd_name, help=line, no_args_is_help=True)
         else:
-            holder.command(cmd_name)(found)
+            holder.command(cmd_name)(implementation)
         group: Any = typer.main.get_command(holder)
         return group.commands[cmd_name]
 
@@ -141,7 +141,7 @@ def main(arguments: list[str] | None = None) -> None:
 def run(arguments: list[str], command: Any = None, name: str = "landed") -> int:
     """Run one command and return its exit code. Print a failure as one line."""
     if not __debug__:
-        return _failed("Landed relies on assertions. Run it without -O.", EXIT_FAILED)
+        return _report_failure("Landed relies on assertions. Run it without -O.", EXIT_FAILED)
     if arguments == ["--version"]:
         arguments = ["version"]
     PROGRAM.set(name)
@@ -150,30 +150,30 @@ def run(arguments: list[str], command: Any = None, name: str = "landed") -> int:
         return left if isinstance(left, int) else 0
     except SystemExit as left:
         return left.code if isinstance(left.code, int) else int(left.code is not None)
-    except _MISUSED as error:
+    except _USAGE_ERROR as error:
         # The message quotes unexpected arguments, which may be URLs with passwords.
-        error.message = _shown(error.message, arguments)
+        error.message = _mask_secrets(error.message, arguments)
         error.show()
         return int(error.exit_code)
     except typer.Abort:
         return EXIT_FAILED
     except ConfigurationError as error:
-        return _failed(_shown(str(error), arguments), EXIT_MISUSED)
+        return _report_failure(_mask_secrets(str(error), arguments), EXIT_MISUSED)
     except LandedError as error:
-        return _failed(_shown(str(error), arguments), EXIT_FAILED)
+        return _report_failure(_mask_secrets(str(error), arguments), EXIT_FAILED)
     except ImportError as error:
-        how = install_hint(error.name or "")
-        if not how:
+        hint = install_hint(error.name or "")
+        if not hint:
             raise
-        return _failed(how, EXIT_MISUSED)
+        return _report_failure(hint, EXIT_MISUSED)
     except KeyboardInterrupt:
         return EXIT_INTERRUPTED
 
 
-def _shown(message: str, arguments: list[str]) -> str:
+def _mask_secrets(message: str, arguments: list[str]) -> str:
     """Return the message with any secrets from command-line arguments or ``LANDED_*`` variables masked."""
-    given = [value for name, value in os.environ.items() if name.startswith("LANDED_")]
-    return redacted_in(message, [*arguments, *given])
+    settings = [value for name, value in os.environ.items() if name.startswith("LANDED_")]
+    return redacted_in(message, [*arguments, *settings])
 
 
 def adapt_hints(text: str) -> str:
@@ -185,13 +185,13 @@ def adapt_hints(text: str) -> str:
     if program == "landed":
         return text
     # A command with --database URL is meant for another role than the application's.
-    start = rf"(?:(?<=`)|(?<=: ))landed ((?:{'|'.join(_BY_NAME)})\b(?![^`\n]{{0,300}}--database)[^`\n]*)"
+    pattern = rf"(?:(?<=`)|(?<=: ))landed ((?:{'|'.join(_BY_NAME)})\b(?![^`\n]{{0,300}}--database)[^`\n]*)"
     return re.sub(
-        start, lambda hint: f"{program} {re.sub(' (--app )?MODULE:APP', '', hint[1])}", text
+        pattern, lambda hint: f"{program} {re.sub(' (--app )?MODULE:APP', '', hint[1])}", text
     )
 
 
-def _failed(reason: str, code: int) -> int:
+def _report_failure(reason: str, code: int) -> int:
     line = adapt_hints(" ".join(reason.split()))
     echo(f"landed: {line}", err=True)
     return code

@@ -56,7 +56,7 @@ class ProcessConnections:
 
 
 @dataclass(frozen=True, slots=True)
-class Connections:
+class ConnectionBudget:
     """The server's limit, and what each kind of process can open."""
 
     limit: int
@@ -77,11 +77,11 @@ class Connections:
         ]
 
 
-def count_connections(db: OpenedDatabase) -> Connections:
+def count_connections(db: OpenedDatabase) -> ConnectionBudget:
     """Return the limit of a PostgreSQL server, and the needs of the application if it is loaded."""
     limited_by, limit = db.read_sync(lambda tx: tx.conn.exec_driver_sql(_LIMITS).one())
     if db.app is None:
-        return Connections(limit, limited_by)
+        return ConnectionBudget(limit, limited_by)
     resources = db.app._resources
     engine = engine_of(resources.keys.sessions)
     application = None if engine is None else pool_limit(sync_engine_of(engine))
@@ -92,7 +92,7 @@ def count_connections(db: OpenedDatabase) -> Connections:
     elif worker is not None:
         worker += count_worker_connections(db, db.registry)
     log = 0 if resources.store is None else resources.store.count_connections()
-    return Connections(
+    return ConnectionBudget(
         limit,
         limited_by,
         web=ProcessConnections(web, log, application),
@@ -113,14 +113,14 @@ def advise_on_pool_size(app: Landed, registry: Registry) -> list[str]:
     )
     # The advice never raises the most connections of a process, which may be all that the server allows.
     limit = pool_limit(sync_engine_of(engine))
-    advised = min(needed, limit or needed)
-    overflow = -1 if limit is None else limit - advised
-    kept = engine.pool.size()
-    if kept >= advised:
+    advised_size = min(needed, limit or needed)
+    overflow = -1 if limit is None else limit - advised_size
+    pool_size = engine.pool.size()
+    if pool_size >= advised_size:
         return []
     remark = (
         f"Without --concurrency, a worker runs up to {needed} async functions at once, on connections from "
-        f"your engine's pool, which keeps {kept}. If your workers are often that busy, save them the "
-        f"reconnecting with create_async_engine(url, pool_size={advised}, max_overflow={overflow})."
+        f"your engine's pool, which keeps {pool_size}. If your workers are often that busy, save them the "
+        f"reconnecting with create_async_engine(url, pool_size={advised_size}, max_overflow={overflow})."
     )
     return [remark]

@@ -28,12 +28,12 @@ class OpenedDatabase(Database):
         super().__init__(engine, context, is_patient=True)
         self.app = app
 
-    def act(self, act: Callable[..., T], *arguments: Any, **named: Any) -> T:
-        """Call the function ``act`` in a new transaction, and return its result.
+    def act(self, function: Callable[..., T], *arguments: Any, **keywords: Any) -> T:
+        """Call ``function`` in a new transaction, and return its result.
 
-        The function receives the connection, followed by ``arguments`` and ``named``.
+        The function receives the connection, followed by ``arguments`` and ``keywords``.
         """
-        return self.transact_sync(lambda db: act(db, *arguments, **named))
+        return self.transact_sync(lambda db: function(db, *arguments, **keywords))
 
     @property
     def registry(self) -> Registry:

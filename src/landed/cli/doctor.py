@@ -61,9 +61,11 @@ def _doctor(
     from landed.ops.triage import unknown_requests
     from landed.ops.triage.incidents import IncidentList
 
-    broken = db.read_sync(invariants.check)
+    violations = db.read_sync(invariants.check)
     schema = db.read_sync(lambda tx: migrations.read_version(tx.conn))
-    settings = db.read_sync(lambda tx: _find_weak_settings(tx.conn) + _long_open(tx.conn, open_s))
+    settings = db.read_sync(
+        lambda tx: _find_weak_settings(tx.conn) + _find_long_transactions(tx.conn, open_s)
+    )
     remarks = db.read_sync(lambda tx: _find_old_snapshot(tx.conn) + advise_on_journal(tx.conn))
     stranded: list[str] = []
     deploy: list[str] = []
@@ -86,40 +88,43 @@ def _doctor(
         check = partial(releases.check_release, runtime=db.app.runtime, registry=registry)
         deploy = db.read_sync(lambda tx: check(tx.conn))
     connections = count_connections(db) if db.is_postgres else None
-    needed = keys_needed(db) if get_encryption_keys().newest is not None else Counter()
+    counts_by_key = keys_needed(db) if get_encryption_keys().newest is not None else Counter()
     total = db.read_sync(lambda tx: IncidentList(tx).total())
     requests = db.read_sync(lambda tx: unknown_requests.count(tx.conn))
-    found = {
+    document = {
         "application": db.context.name,
         "schema": schema,
-        "broken": [item._asdict() for item in broken],
+        "broken": [item._asdict() for item in violations],
         "settings": settings,
         "remarks": remarks,
         "stranded": stranded,
         "deploy": deploy,
         "contracts": contracts,
         "connections": connections and asdict(connections),
-        "keys": dict(needed),
+        "keys": dict(counts_by_key),
         "incidents": total,
         "unknown_requests": requests,
     }
     lines = [f"application {db.context.name}, schema {schema}"]
     lines += [] if connections is None else connections.describe()
-    lines += [f"broken {item.rule}: {item.detail}: {item.subject}" for item in broken]
+    lines += [f"broken {item.rule}: {item.detail}: {item.subject}" for item in violations]
     lines += [f"setting: {text}" for text in settings]
     lines += [f"tasks are waiting for {name}, which is not registered" for name in stranded]
     lines += [f"deploy: {text}" for text in deploy]
-    if not (broken or stranded or deploy or settings):
+    if not (violations or stranded or deploy or settings):
         lines.append("every invariant holds")
     if total:
         lines.append(f"{total} open incident{'s' * (total > 1)}: landed incidents list")
     if requests:
         lines.append(f"requests with an unknown outcome: {requests}; see landed incidents list")
-    is_sound = not (broken or stranded or deploy or settings or total or requests)
+    is_sound = not (violations or stranded or deploy or settings or total or requests)
     for name, contract in contracts.items():
-        lines.append(f"contract of {name}: " + "; ".join(f"{k}: {v}" for k, v in contract.items()))
-    lines += [f"remark: {text}" for text in [*remarks, *format_key_counts(needed)]]
-    return CommandResult(found, lines, is_success=is_sound)
+        lines.append(
+            f"contract of {name}: "
+            + "; ".join(f"{option}: {value}" for option, value in contract.items())
+        )
+    lines += [f"remark: {text}" for text in [*remarks, *format_key_counts(counts_by_key)]]
+    return CommandResult(document, lines, is_success=is_sound)
 
 
 doctor = with_options(_doctor)
@@ -141,10 +146,10 @@ def _is_behind_pooler(conn: Connection) -> bool:
     if conn.dialect.name != "postgresql":
         return False
     driver: Any = conn.connection.driver_connection
-    reported = (
+    reported_pid = (
         driver.get_server_pid() if conn.dialect.driver == "asyncpg" else driver.info.backend_pid
     )
-    return bool(conn.exec_driver_sql("SELECT pg_catalog.pg_backend_pid()").scalar() != reported)
+    return bool(conn.exec_driver_sql("SELECT pg_catalog.pg_backend_pid()").scalar() != reported_pid)
 
 
 def _advise_on_pooler(app: Landed) -> list[str]:
@@ -168,7 +173,7 @@ def _advise_on_pooler(app: Landed) -> list[str]:
     return [f"{problem} {advice}"]
 
 
-def _long_open(conn: Connection, seconds: float) -> list[str]:
+def _find_long_transactions(conn: Connection, seconds: float) -> list[str]:
     """Describe the PostgreSQL sessions whose transaction has been open for too long."""
     from sqlalchemy import text
 
@@ -280,24 +285,24 @@ def _explain_work(db: OpenedDatabase, action: Action, what: str, *, reveal: bool
     def output(tx: AppConnection) -> list[Timeline]:
         return list(load_timelines(tx, subjects_named(tx.conn, what)).values())
 
-    found = db.read_sync(output)
+    timelines = db.read_sync(output)
     document = db.read_sync(lambda tx: explain_requests(tx, what))
-    db.act(audit.audit_timelines, action, {timeline.id: timeline.kind for timeline in found})
-    lines = [line for request in document for line in _lines(request)]
-    for timeline in found:
+    db.act(audit.audit_timelines, action, {timeline.id: timeline.kind for timeline in timelines})
+    lines = [line for request in document for line in _format_timeline(request)]
+    for timeline in timelines:
         document.append({**asdict(timeline), "lines": [line._asdict() for line in timeline.lines]})
-        lines += _lines(document[-1])
+        lines += _format_timeline(document[-1])
         if reveal and timeline.kind in audit.KINDS:
             contents = db.act(audit.reveal, action, timeline.kind, timeline.id)
-            document[-1]["payloads"] = [one.decode(errors="replace") for one in contents]
-            lines += [f"  payload: {one}" for one in document[-1]["payloads"]]
+            document[-1]["payloads"] = [payload.decode(errors="replace") for payload in contents]
+            lines += [f"  payload: {payload}" for payload in document[-1]["payloads"]]
     return CommandResult(document, lines)
 
 
 explain = with_options(_explain, why="viewed with landed explain")
 
 
-def _lines(timeline: dict[str, Any]) -> list[str]:
+def _format_timeline(timeline: dict[str, Any]) -> list[str]:
     output = [
         f"{timeline['subject']} is {timeline['state']}: {timeline['explanation']}",
         f"  {timeline['kind']} {timeline['id']}",
@@ -307,7 +312,7 @@ def _lines(timeline: dict[str, Any]) -> list[str]:
             f"  {when(line['at_us'])}  {line['text']}"
             + (f": {line['detail']}" if line["detail"] else "")
         )
-        output += [f"      {one}" for one in line["traceback"].splitlines()]
+        output += [f"      {frame}" for frame in line["traceback"].splitlines()]
     for title, items in (
         ("next", [timeline["waits_for"]] if timeline["waits_for"] else []),
         ("can be resolved by", timeline["resolvable_by"]),

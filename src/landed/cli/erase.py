@@ -19,14 +19,14 @@ if TYPE_CHECKING:
     from landed.db.database import Database
     from landed.ops.audit import Action
 
-SHOWN: Final = 20
+PREVIEW_ROWS_MAX: Final = 20
 """The maximum number of rows in the preview."""
 _NOT_REACHED: Final = "Not covered: other payloads that mention it, your own tables, backups, and data sent to other systems"
 STILL_IN_FILE: Final = (
     "The old data is still in SQLite's -wal file, because another process is reading. Run this "
     "command again."
 )
-_WORDS: Final = {
+_NOUNS: Final = {
     "receipts": "event",
     "effects": "effect",
     "messages": "job",
@@ -108,7 +108,7 @@ def _erase(
             if app is None
             else f"{app.name} has no database with Landed's tables. For an aggregate, pass --aggregate."
         )
-    found = dict.fromkeys(_WORDS, 0)
+    counts = dict.fromkeys(_NOUNS, 0)
     remarks: list[str] = []
     lines: list[str] = []
     if is_aggregate:  # first, because its last events are copied to the database for their handlers
@@ -116,15 +116,15 @@ def _erase(
             raise ConfigurationError(
                 "--aggregate needs an application that has a Store. Pass --app MODULE:APP."
             )
-        found["aggregates"] = store.erase(what, tenant, lines, remarks, is_confirmed=is_confirmed)
+        counts["aggregates"] = store.erase(what, tenant, lines, remarks, is_confirmed=is_confirmed)
     if db is None and caller is None:
         remarks.append(
             "Only the log was searched, because there is no database with Landed's tables"
         )
     else:
         if what and db is not None:
-            erasing = {"with_names": with_names} if is_confirmed else None
-            found |= _in_database(db, action, what, tenant, lines, remarks, erasing)
+            erase_options = {"with_names": with_names} if is_confirmed else None
+            counts |= _erase_in_database(db, action, what, tenant, lines, remarks, erase_options)
         with ExitStack() as stack:
             # An application that uses only `run` has no tables but those of its keys.
             database = db or Database(stack.enter_context(connected(None, app))[0], is_patient=True)
@@ -132,7 +132,7 @@ def _erase(
             if caller is not None:
                 owner = app if db is None else db.context
                 assert owner is not None, "checked above"
-                found["responses"] = _in_responses(
+                counts["responses"] = _erase_responses(
                     database,
                     owner.name,
                     None if db is None else action,
@@ -143,74 +143,78 @@ def _erase(
                 )
             if is_confirmed and not overwrite_erased(database.engine):
                 remarks.append(STILL_IN_FILE)
-    if not any(found.values()):
+    if not any(counts.values()):
         nothing = (
             f"Nothing matches {what or caller}. Only subjects, keys and ids are compared, and payloads "
             "are not searched. It may also have been erased or deleted already"
         )
-        return CommandResult(found, [nothing, *remarks], is_success=False)
+        return CommandResult(counts, [nothing, *remarks], is_success=False)
     summary = ", ".join(
-        f"{found[one]:,} {word}{'s' * (found[one] != 1)}" for one, word in _WORDS.items()
+        f"{counts[name]:,} {word}{'s' * (counts[name] != 1)}" for name, word in _NOUNS.items()
     )
     remarks.append(
         _NOT_REACHED if is_aggregate else f"{_NOT_REACHED}. For an aggregate, pass --aggregate"
     )
     if caller is not None:
         remarks.append("An aggregate's events keep their caller until that aggregate is erased")
-    is_caller_found = caller is None or found["responses"] > 0
+    is_caller_found = caller is None or counts["responses"] > 0
     if is_confirmed:
-        is_whole = is_caller_found and not found.get("needed") and STILL_IN_FILE not in remarks
+        is_complete = is_caller_found and not counts.get("needed") and STILL_IN_FILE not in remarks
         return CommandResult(
-            found, [f"Erased the data in {summary}", *lines, *remarks], is_success=is_whole
+            counts, [f"Erased the data in {summary}", *lines, *remarks], is_success=is_complete
         )
     first = f"Would erase the data in {summary}"
     last = "To erase it, run the same command with --yes"
-    return CommandResult(found, [first, *lines, *remarks, last], is_success=is_caller_found)
+    return CommandResult(counts, [first, *lines, *remarks, last], is_success=is_caller_found)
 
 
 erase = with_options(_erase, why="erasure request")
 
 
-def _in_database(
+def _erase_in_database(
     db: OpenedDatabase,
     action: Action,
     what: str,
     tenant: str | None,
     lines: list[str],
     remarks: list[str],
-    erasing: dict[str, bool] | None,
+    erase_options: dict[str, bool] | None,
 ) -> dict[str, Any]:
     """Count, and optionally erase, the events, effects and jobs of a name such as ``order/77``.
 
-    ``erasing`` holds the options for the erasure; with ``None``, nothing is erased. The matches are
+    ``erase_options`` holds the options for the erasure; with ``None``, nothing is erased. The matches are
     appended to ``lines``, and warnings to ``remarks``.
     """
     from landed.ops.data.erasure import find_matches, forget
     from landed.ops.timeline import load_timelines
 
     matches = db.read_sync(lambda tx: find_matches(tx, what, tenant))
-    newest = sorted(matches.ids, reverse=True)[:SHOWN]
+    newest = sorted(matches.ids, reverse=True)[:PREVIEW_ROWS_MAX]
     lines += [
-        f"  {one.kind} {one.id} about {one.subject}{' (unfinished)' * (one.id in matches.needed)}"
-        for one in db.read_sync(lambda tx: load_timelines(tx, newest)).values()
+        f"  {timeline.kind} {timeline.id} about {timeline.subject}{' (unfinished)' * (timeline.id in matches.needed)}"
+        for timeline in db.read_sync(lambda tx: load_timelines(tx, newest)).values()
     ]
-    lines += [f"  and {len(matches.ids) - SHOWN:,} more"] if len(matches.ids) > SHOWN else []
-    found: dict[str, Any] = {
+    lines += (
+        [f"  and {len(matches.ids) - PREVIEW_ROWS_MAX:,} more"]
+        if len(matches.ids) > PREVIEW_ROWS_MAX
+        else []
+    )
+    counts: dict[str, Any] = {
         name: len(getattr(matches, name)) for name in ("receipts", "effects", "messages", "needed")
     }
-    if erasing is not None:
-        found |= db.act(forget, action, what, matches, tenant=tenant, **erasing).after
-    if found.get("decisions"):
-        lines.append(f"  decisions on its incidents in the audit log: {found['decisions']:,}")
-    if found["needed"]:
+    if erase_options is not None:
+        counts |= db.act(forget, action, what, matches, tenant=tenant, **erase_options).after
+    if counts.get("decisions"):
+        lines.append(f"  decisions on its incidents in the audit log: {counts['decisions']:,}")
+    if counts["needed"]:
         remarks.append(
-            f"Unfinished: {found['needed']:,}. Their payloads are still needed. Run "
+            f"Unfinished: {counts['needed']:,}. Their payloads are still needed. Run "
             "this command again when they have finished (see `landed incidents list`)"
         )
-    return found
+    return counts
 
 
-def _in_responses(
+def _erase_responses(
     db: Database,
     application: str,
     action: Action | None,
@@ -245,9 +249,11 @@ def _in_responses(
             work()
             return
         reason = action.reason.replace(caller, "[erased]")
-        own = replace(action, action_id=uuid5(action.action_id, "responses"), reason=reason)
+        erase_action = replace(
+            action, action_id=uuid5(action.action_id, "responses"), reason=reason
+        )
         subject = f"caller/{tx.context.content_digest(caller.encode()).hex()[:16]}"
-        perform(tx, own, "responses.erase", subject, work)
+        perform(tx, erase_action, "responses.erase", subject, work)
 
     if not digests:
         remarks.append(

@@ -75,22 +75,22 @@ def list_(
 
     Example: landed incidents list --app shop:landed
     """
-    from landed.ops.triage.incidents import Position
+    from landed.ops.triage.incidents import IncidentCursor
     from landed.ops.triage.unknown_requests import sweep_sync
 
-    devices = _devices(db, queue)
+    devices = _open_device_queues(db, queue)
     if unknown:
         if db is None or queue:
             raise ConfigurationError(
                 "--unknown lists effects, so it cannot be used with --queue. Remove --queue, "
                 "and pass --app or --database."
             )
-        return _unknown_effects(db, after)
-    if after and (db is None or Position.parse(after) is None):
+        return _list_unknown_effects(db, after)
+    if after and (db is None or IncidentCursor.parse(after) is None):
         raise ConfigurationError(f"--after takes the cursor of the previous page, not {after!r}.")
     if db is None:
-        found = _find(db, devices, None)
-        document: Json = {"total": len(found), "incidents": found, "next": None, "retrying": []}
+        matches = _find_incidents(db, devices, None)
+        document: Json = {"total": len(matches), "incidents": matches, "next": None, "retrying": []}
     else:
         name = db.context.name
         sweep_sync(db)
@@ -105,8 +105,8 @@ def list_(
     if document["retrying"]:
         lines += ["", "Retried automatically, and not counted:"]
         lines += [
-            f"  {one['subject']} ({one['function']}): {one['error']}"
-            for one in document["retrying"]
+            f"  {task['subject']} ({task['function']}): {task['error']}"
+            for task in document["retrying"]
         ]
     return CommandResult(document, lines, is_success=total == 0)
 
@@ -130,13 +130,13 @@ def show(
     from landed.ops import audit
     from landed.ops.timeline import load_timelines, subjects_named, subjects_of
 
-    devices = _devices(db, queue)
-    found = _find(db, devices, subject)
+    devices = _open_device_queues(db, queue)
+    matches = _find_incidents(db, devices, subject)
     if db is None and reveal:
         raise ConfigurationError("--reveal needs the database: pass --app or --database.")
     lines: list[str] = []
-    for incident in found:
-        lines += _format(incident)
+    for incident in matches:
+        lines += _format_incident(incident)
         for entry in incident["timeline"] or ():
             lines.append(f"  {entry['at'][:19]}  {entry['text']}  {entry['detail']}")
             lines += [f"      {line}" for line in entry["traceback"].splitlines()]
@@ -147,7 +147,7 @@ def show(
             ids = subjects_of(tx.conn, id) if id == subject else subjects_named(tx.conn, subject)
             timelines = load_timelines(tx, ids).values()
             return _incident_list(db, tx.conn, devices).items(id)["items"], {
-                one.id: one.kind for one in timelines
+                timeline.id: timeline.kind for timeline in timelines
             }
 
         incident["items"], kinds = db.read_sync(read)
@@ -163,7 +163,9 @@ def show(
                 for payload in db.act(audit.reveal, action, kind, id)
             ]
             lines += [f"  payload: {payload}" for payload in incident["payloads"]]
-    return CommandResult(found, lines or [f"{subject} has no open incident"], is_success=not found)
+    return CommandResult(
+        matches, lines or [f"{subject} has no open incident"], is_success=not matches
+    )
 
 
 @command(incidents, why="")
@@ -225,7 +227,7 @@ def resolve(
     """
     from landed.ops.triage.resolution import ResolutionRequest, decide, find_decision
 
-    devices = _devices(db, queue)
+    devices = _open_device_queues(db, queue)
     if retry and resolution is not Resolution.MARK_FAILED:
         raise ConfigurationError(
             "--retry applies only to mark-failed. Use `mark-failed --retry` to send a failed effect "
@@ -249,30 +251,32 @@ def resolve(
         )
     if db is not None and resolution is Resolution.LOOKUP:
         return _look_up(db, action, subject)
-    words = f"{resolution}{' --retry' * retry}{' --first' * first}"
+    arguments = f"{resolution}{' --retry' * retry}{' --first' * first}"
     key = str(action.action_id)
     if db is not None and (
         earlier := db.read_sync(lambda tx: find_decision(tx.conn, action.actor, key))
     ):
-        if _words(earlier[0]) != words:
+        if _arguments_for(earlier[0]) != arguments:
             raise ConfigurationError(
                 "This --action-id was used for another resolution. Pass a new id, or omit the "
                 "option."
             )
-        return _resolved(earlier[1], is_repeat=True)
-    incident = _only(_find(db, devices, subject), subject)
-    available = {_words(option["action"]): option["action"] for option in incident["actions"]}
-    if words not in available:
+        return _format_resolution(earlier[1], is_repeat=True)
+    incident = _require_one(_find_incidents(db, devices, subject), subject)
+    available = {
+        _arguments_for(option["action"]): option["action"] for option in incident["actions"]
+    }
+    if arguments not in available:
         raise ConfigurationError(
-            f"The resolution {words!r} does not apply to this incident "
+            f"The resolution {arguments!r} does not apply to this incident "
             f"({incident['subject']} {incident['summary']}). Available: "
             f"{', '.join(available) or 'none'}."
         )
     if db is None:
-        devices.decide(incident["id"], available[words], action.reason)
-        return _resolved(incident)
+        devices.decide(incident["id"], available[arguments], action.reason)
+        return _format_resolution(incident)
     request = ResolutionRequest(
-        action=available[words],
+        action=available[arguments],
         reason=action.reason,
         actor=action.actor,
         key=key,
@@ -285,16 +289,16 @@ def resolve(
         status=status,
     )
     registry = None if db.app is None else db.registry
-    return _resolved(db.act(decide, registry, incident["id"], request, devices))
+    return _format_resolution(db.act(decide, registry, incident["id"], request, devices))
 
 
-def _words(do: str) -> str:
+def _arguments_for(action: str) -> str:
     from landed.ops.triage.incident_text import RESOLUTIONS
 
-    return RESOLUTIONS[do]
+    return RESOLUTIONS[action]
 
 
-def _devices(db: OpenedDatabase | None, queues: list[Path] | None) -> ExternalIncidents:
+def _open_device_queues(db: OpenedDatabase | None, queues: list[Path] | None) -> ExternalIncidents:
     from landed.ops.triage.device_queues import DeviceQueues
 
     if missing := [path for path in queues or [] if not path.is_file()]:
@@ -317,7 +321,9 @@ def _incident_list(
     return IncidentList(db.context.on(conn), devices)
 
 
-def _find(db: OpenedDatabase | None, devices: ExternalIncidents, subject: str | None) -> list[Json]:
+def _find_incidents(
+    db: OpenedDatabase | None, devices: ExternalIncidents, subject: str | None
+) -> list[Json]:
     """Return the open incidents that match an incident id or a name such as ``order/77``.
 
     If ``db`` is ``None``, only the offline queue files passed with ``--queue`` are searched.
@@ -331,22 +337,30 @@ def _find(db: OpenedDatabase | None, devices: ExternalIncidents, subject: str | 
             lambda tx: _incident_list(db, tx.conn, devices).named(subject or "", is_narrow=True)
         )
     now_us = int(SystemClock().wall_ms()) * 1000
-    listed = [
-        format_incident(e.id, e.since, e.size, e.info, now_us=now_us) for e in devices.entries()
+    formatted = [
+        format_incident(entry.id, entry.since, entry.size, entry.info, now_us=now_us)
+        for entry in devices.entries()
     ]
-    return [one for one in listed if subject in (None, one["id"], one["subject"])]
+    return [
+        incident for incident in formatted if subject in (None, incident["id"], incident["subject"])
+    ]
 
 
-def _only(found: list[Json], subject: str) -> Json:
-    if not found:
+def _require_one(matches: list[Json], subject: str) -> Json:
+    if not matches:
         raise ConfigurationError(f"{subject} has no open incident. See `landed incidents list`.")
-    if len(found) > 1:
-        ids = ", ".join(f"{one['id']} ({one['subject']} {one['summary']})" for one in found)
-        raise ConfigurationError(f"{subject} has {len(found)} incidents. Name one of them: {ids}.")
-    return found[0]
+    if len(matches) > 1:
+        ids = ", ".join(
+            f"{incident['id']} ({incident['subject']} {incident['summary']})"
+            for incident in matches
+        )
+        raise ConfigurationError(
+            f"{subject} has {len(matches)} incidents. Name one of them: {ids}."
+        )
+    return matches[0]
 
 
-def _resolved(incident: Json, *, is_repeat: bool = False) -> CommandResult:
+def _format_resolution(incident: Json, *, is_repeat: bool = False) -> CommandResult:
     ended = incident.get("ended")
     status = (
         f"{ended['by']} {ended['resolution']}"
@@ -368,13 +382,13 @@ def _look_up(db: OpenedDatabase, action: Action, subject: str) -> CommandResult:
     from landed.ops.triage import effect_actions
 
     def work(tx: AppConnection) -> CommandResult:
-        found = views(tx.conn, list(subjects_named(tx.conn, subject)))
-        if len(found) != 1:
+        effects = views(tx.conn, list(subjects_named(tx.conn, subject)))
+        if len(effects) != 1:
             raise ActionRejectedError(
-                f"A lookup needs exactly one effect, but {subject} names {len(found)} "
+                f"A lookup needs exactly one effect, but {subject} names {len(effects)} "
                 "effects. Pass one effect's id."
             )
-        (effect,) = found
+        (effect,) = effects
         contract = records.load(tx.conn, effect.contract_digest)
         if contract is None:
             raise ActionRejectedError(
@@ -391,14 +405,16 @@ def _look_up(db: OpenedDatabase, action: Action, subject: str) -> CommandResult:
     return db.transact_sync(work)
 
 
-def _unknown_effects(db: OpenedDatabase, after: str) -> CommandResult:
+def _list_unknown_effects(db: OpenedDatabase, after: str) -> CommandResult:
     from landed.cli.operator import id_of
     from landed.effects.store import state_changes
     from landed.effects.store.records import views
-    from landed.ops.triage.incidents import SHOWN
+    from landed.ops.triage.incidents import PAGE_SIZE
 
     cursor: UUID | None = id_of(after, "--after") if after else None
-    ids = db.read_sync(lambda tx: state_changes.find_unresolved(tx.conn, limit=SHOWN, after=cursor))
+    ids = db.read_sync(
+        lambda tx: state_changes.find_unresolved(tx.conn, limit=PAGE_SIZE, after=cursor)
+    )
     effects = db.read_sync(lambda tx: views(tx.conn, ids))
     document = [
         {
@@ -419,7 +435,7 @@ def _unknown_effects(db: OpenedDatabase, after: str) -> CommandResult:
         f"{effect.lookup_count} lookups"
         for effect in effects
     ]
-    if len(ids) == SHOWN:
+    if len(ids) == PAGE_SIZE:
         lines.append(_format_next_page(f"--unknown --after {ids[-1]}"))
     return CommandResult(document, lines or ["No effect has an unknown outcome"])
 
@@ -428,18 +444,21 @@ def _format_next_page(options: str) -> str:
     return f"Next page: {PROGRAM.get()} incidents list {options}{TARGET.get()}"
 
 
-def _format_all(found: list[Json]) -> list[str]:
+def _format_all(matches: list[Json]) -> list[str]:
     """Return the output lines for a list of incidents.
 
     The suggested commands identify an incident by name, such as ``order/77``, or by id if the name
     is not unique.
     """
-    names = [one["name"] for one in found]
-    unique = [one if names.count(one["name"]) == 1 else {**one, "name": one["id"]} for one in found]
-    return [line for one in unique for line in _format(one)]
+    names = [incident["name"] for incident in matches]
+    unique = [
+        incident if names.count(incident["name"]) == 1 else {**incident, "name": incident["id"]}
+        for incident in matches
+    ]
+    return [line for incident in unique for line in _format_incident(incident)]
 
 
-def _format(incident: Json) -> list[str]:
+def _format_incident(incident: Json) -> list[str]:
     """Return the output lines for one incident: its description and how to resolve it."""
     from landed.ops.triage.incidents import resolve_command
 

@@ -73,28 +73,30 @@ def migrate(
     if not as_sql:
         if (dialect, start, group) != (None, None, None):
             raise ConfigurationError("--dialect, --from and --tables apply only with --sql.")
-        with connected(database, app) as (engine, loaded):
-            log = _log_url(target_of(database, app)[0], loaded)
-            before = _stored_version(engine) if is_check else _apply(engine, loaded, log, role)
+        with connected(database, app) as (engine, application):
+            log = _log_url(target_of(database, app)[0], application)
+            before = (
+                _read_stored_version(engine) if is_check else _apply(engine, application, log, role)
+            )
         _report(before, is_check=is_check, as_json=as_json)
     elif dialect is not None:
         if app is not None or database is not None:
             raise ConfigurationError("Pass only one of --dialect, --app and --database.")
         has_log = dialect is Dialect.POSTGRESQL
-        typer.echo(_script(dialect, group, start or 0, role, has_log=has_log))
+        typer.echo(_build_script(dialect, group, start or 0, role, has_log=has_log))
     elif not any(target_of(database, app)):
         raise ConfigurationError("--sql needs --dialect postgresql, --dialect sqlite or --app.")
     else:
-        with connected(database, app) as (engine, loaded):
-            log = _log_url(target_of(database, app)[0], loaded)
-            store = loaded and loaded._resources.store
+        with connected(database, app) as (engine, application):
+            log = _log_url(target_of(database, app)[0], application)
+            store = application and application._resources.store
             has_log = log is not None and not (store and store.has_own_url)
-            typer.echo(_script(engine.dialect.name, group, start or 0, role, has_log=has_log))
+            typer.echo(_build_script(engine.dialect.name, group, start or 0, role, has_log=has_log))
         if log is not None and not has_log and group is None:
             typer.echo("The event log has its own URL. For its SQL, add --tables log.", err=True)
 
 
-def _script(
+def _build_script(
     dialect: str, group: Group | None, start: int, role: str | None, *, has_log: bool
 ) -> str:
     """Return the SQL that upgrades from version ``start`` in one transaction."""
@@ -109,19 +111,21 @@ def _script(
     versions = range(start + 1, CORE.newest + 1)
     statements = [
         sql
-        for one in groups
+        for table_group in groups
         for number in versions
-        for sql in scripts.read_changes(dialect, one, number)
+        for sql in scripts.read_changes(dialect, table_group, number)
     ]
     if role is not None:
         statements += [
-            sql for one in groups for sql in scripts.read_grants(dialect, one, CORE.newest, role)
+            sql
+            for table_group in groups
+            for sql in scripts.read_grants(dialect, table_group, CORE.newest, role)
         ]
     title = f"-- Landed {__version__}: schema version {start} to {CORE.newest}, for {dialect}.\n\n"
     return title + scripts.SEPARATOR.join(["BEGIN", *statements, "COMMIT;"])
 
 
-def _stored_version(engine: Engine) -> int:
+def _read_stored_version(engine: Engine) -> int:
     from landed.db import migrations
     from landed.db.database import Database
     from landed.idempotency.tables import TABLES

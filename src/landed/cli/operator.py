@@ -128,22 +128,22 @@ def with_options(
     has_app = has_database and parameters.pop("app", None) is not None
     has_action = parameters.pop("action", None) is not None
 
-    def run(*, as_json: bool, **given: Any) -> None:
+    def run(*, as_json: bool, **arguments: Any) -> None:
         with ExitStack() as stack:
             if has_action:
-                given["action"] = action_of(*map(given.pop, ("by", "why", "action_id")))
+                arguments["action"] = action_of(*map(arguments.pop, ("by", "why", "action_id")))
             if has_database:
-                url = given.pop("database")
-                app = given.pop("app")
+                url = arguments.pop("database")
+                app = arguments.pop("app")
                 place = target_of(url, app)
                 stack.callback(TARGET.reset, TARGET.set(_format_target(url, app)))
                 is_named = any(place) or not is_optional
                 if has_app and place[1] is not None:
-                    given["app"], given["db"] = _open_app(stack, place[1])
+                    arguments["app"], arguments["db"] = _open_app(stack, place[1])
                 else:
-                    given["db"] = stack.enter_context(opened(*place)) if is_named else None
-                    given |= {"app": None} if has_app else {}
-            result = function(**given)
+                    arguments["db"] = stack.enter_context(opened(*place)) if is_named else None
+                    arguments |= {"app": None} if has_app else {}
+            result = function(**arguments)
         if as_json:
             echo(json.dumps(result.document, default=plain, ensure_ascii=False))
         elif result.lines:
@@ -155,9 +155,9 @@ def with_options(
 
     # Injected parameters are annotated with lazily imported types, so their hints are not
     # evaluated.
-    own = {name: function.__annotations__[name] for name in parameters}
+    annotations = {name: function.__annotations__[name] for name in parameters}
     hints = get_type_hints(
-        SimpleNamespace(__annotations__=own), function.__globals__, include_extras=True
+        SimpleNamespace(__annotations__=annotations), function.__globals__, include_extras=True
     )
     options = [
         parameter.replace(annotation=hints[name], kind=inspect.Parameter.KEYWORD_ONLY)
@@ -165,8 +165,8 @@ def with_options(
     ]
     if has_action:
         options.append(_option("why", WhyOption, inspect.Parameter.empty if why is None else why))
-    added = {**(_DATABASE if has_database else {}), **(_ACTION if has_action else {})}
-    options += [_option(name, kind, None) for name, kind in added.items()]
+    shared_options = {**(_DATABASE if has_database else {}), **(_ACTION if has_action else {})}
+    options += [_option(name, kind, None) for name, kind in shared_options.items()]
     options += [_option(name, kind, False) for name, kind in _JSON.items()]
     run.__signature__ = inspect.Signature(options)  # type: ignore[attr-defined]  # typer reads it
     run.__annotations__ = {option.name: option.annotation for option in options}
@@ -235,14 +235,18 @@ def connected(
 
     if app is None or isinstance(app, str):
         database, app = target_of(database, app)
-    loaded = load_app(app) if isinstance(app, str) else app
-    if loaded is not None and loaded._resources.store and not loaded._resources.has_database:
+    application = load_app(app) if isinstance(app, str) else app
+    if (
+        application is not None
+        and application._resources.store
+        and not application._resources.has_database
+    ):
         raise ConfigurationError(
-            f"{loaded.name} has an event log, but no database. Use the `landed log` commands. To "
+            f"{application.name} has an event log, but no database. Use the `landed log` commands. To "
             "migrate a log on PostgreSQL, run `landed migrate --database URL`."
         )
-    if loaded is not None:
-        engine = loaded.runtime.engine
+    if application is not None:
+        engine = application.runtime.engine
     elif database is not None:
         engine = open_engine(database, prepares=False)
     else:
@@ -250,7 +254,7 @@ def connected(
             "No database was specified. Pass --app MODULE:APP or --database URL."
         )
     try:
-        yield engine, loaded
+        yield engine, application
     finally:
         close_engine(engine)
 
@@ -270,15 +274,15 @@ def opened(database: str | None, app: str | Landed | None = None) -> Iterator[Op
     from landed.db.connection import AppContext
     from landed.db.migrations import fetch_digest_key
 
-    with connected(database, app) as (engine, loaded):
+    with connected(database, app) as (engine, application):
         check_database_exists(engine)
-        name = _name_of(engine)
-        if loaded is None:
+        name = _read_app_name(engine)
+        if application is None:
             context = AppContext(name, load_digest_key(None) or fetch_digest_key(engine))
         else:
-            loaded.runtime.open(auto_migrate=False)
-            context = loaded.runtime.app_context
-        yield OpenedDatabase(engine, context, loaded)
+            application.runtime.open(auto_migrate=False)
+            context = application.runtime.app_context
+        yield OpenedDatabase(engine, context, application)
 
 
 def check_database_exists(engine: Engine) -> None:
@@ -292,7 +296,7 @@ def check_database_exists(engine: Engine) -> None:
         raise ConfigurationError(f"There is no database at {path}. Check the path.")
 
 
-def _name_of(engine: Engine) -> str:
+def _read_app_name(engine: Engine) -> str:
     from landed.db import key_values, migrations
     from landed.db.database import Database
     from landed.idempotency.tables import TABLES
@@ -305,13 +309,13 @@ def _name_of(engine: Engine) -> str:
         "`landed erase --caller NAME --app MODULE:APP`."
     )
 
-    def has(tables: migrations.TableSet) -> bool:
+    def has_tables(tables: migrations.TableSet) -> bool:
         return database.read_sync(lambda db: migrations.read_version(db.conn, tables)) > 0
 
     try:
         database.read_sync(lambda db: migrations.check_version(db.conn, is_writing=False))
     except IncompatibleStorageError as e:
-        if has(TABLES) and not has(migrations.CORE):
+        if has_tables(TABLES) and not has_tables(migrations.CORE):
             raise not_started from None
         raise ConfigurationError(str(e)) from None
     name = database.read_sync(lambda db: key_values.read(db.conn, key_values.APP_NAME))

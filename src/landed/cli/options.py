@@ -44,18 +44,18 @@ def import_target(target: str) -> tuple[ModuleType, object]:
             f"{target!r} is not a valid application name. Name the application as "
             "module:attribute, such as shop:landed."
         )
-    here = str(Path.cwd())
-    if here not in sys.path:
-        sys.path.insert(0, here)
+    working_directory = str(Path.cwd())
+    if working_directory not in sys.path:
+        sys.path.insert(0, working_directory)
     with _explaining_errors(module_name):
         module = importlib.import_module(module_name)
-    found = getattr(module, name, None)
-    if found is None:
+    value = getattr(module, name, None)
+    if value is None:
         raise ConfigurationError(
             f"{module_name} has no attribute {name}. After the colon, name the variable that "
             "holds your Landed object."
         )
-    return module, found
+    return module, value
 
 
 @contextmanager
@@ -112,29 +112,31 @@ def load_app(target: str) -> Landed:
     """
     from landed.app import Landed
 
-    module, found = import_target(target)
+    module, value = import_target(target)
     module_name = target.partition(":")[0]
-    if any(base.__module__.partition(".")[0] in _FRAMEWORKS for base in type(found).__mro__):
-        beside = {id(one): one for one in vars(module).values() if isinstance(one, Landed)}
-        if len(beside) != 1:
+    if any(base.__module__.partition(".")[0] in _FRAMEWORKS for base in type(value).__mro__):
+        candidates = {
+            id(member): member for member in vars(module).values() if isinstance(member, Landed)
+        }
+        if len(candidates) != 1:
             raise ConfigurationError(
-                f"{module_name} has {len(beside)} Landed objects, so it is unclear which to use. "
+                f"{module_name} has {len(candidates)} Landed objects, so it is unclear which to use. "
                 f"Name one, such as {module_name}:landed."
             )
-        (found,) = beside.values()
-    elif callable(found):
+        (value,) = candidates.values()
+    elif callable(value):
         try:
-            signature_of(found).bind()
+            signature_of(value).bind()
         except (TypeError, ValueError):
             raise ConfigurationError(
                 f"{target} cannot be called without arguments. Name your Landed object, or a "
                 "function that returns it."
             ) from None
         with _explaining_errors(module_name):
-            found = found()
-    if not isinstance(found, Landed):
+            value = value()
+    if not isinstance(value, Landed):
         raise ConfigurationError(
-            f"{target} is a {type(found).__name__}, not a Landed application. "
+            f"{target} is a {type(value).__name__}, not a Landed application. "
             f"Name your Landed object, such as {module_name}:landed."
         )
-    return found
+    return value

@@ -86,7 +86,7 @@ def _backfill(
     """
     from landed.ops.replays.backfill import Backfill
 
-    approval = None if is_dry_run else _approval(by, approved_by, reason, rate)
+    approval = None if is_dry_run else _build_approval(by, approved_by, reason, rate)
     _check_source(db, source)
     assert db.app is not None, "it has a registry"
     db.app.runtime.load_secrets(ENVIRON, is_sending=False)
@@ -132,11 +132,18 @@ def _replay(
     from landed.ops.replays.retained import Replay, Selection
     from landed.worker.store.subscriptions import display_name, function_name
 
-    approval = None if is_dry_run else _approval(by, approved_by, reason, rate)
+    approval = None if is_dry_run else _build_approval(by, approved_by, reason, rate)
     _check_source(db, source)
-    own = [one.name for one in db.registry.handlers.values() if one.source == source]
-    if handler not in (None, *own, *map(display_name, own), *map(function_name, own)):
-        names = ", ".join(sorted(set(map(display_name, own))))
+    handler_names = [
+        candidate.name for candidate in db.registry.handlers.values() if candidate.source == source
+    ]
+    if handler not in (
+        None,
+        *handler_names,
+        *map(display_name, handler_names),
+        *map(function_name, handler_names),
+    ):
+        names = ", ".join(sorted(set(map(display_name, handler_names))))
         raise ConfigurationError(f"{source} has no handler {handler}. Its handlers are: {names}.")
     since_us = parse_time(since, "--since")
     # Ids have milliseconds, and the current one is included.
@@ -151,7 +158,9 @@ backfill = with_options(_backfill)
 replay = with_options(_replay)
 
 
-def _approval(by: str | None, approved_by: str | None, reason: str, rate: float | None) -> Approval:
+def _build_approval(
+    by: str | None, approved_by: str | None, reason: str, rate: float | None
+) -> Approval:
     from landed.ops.replays.runs import Approval
 
     if not (approved_by or "").strip() or rate is None:
@@ -189,8 +198,8 @@ def _execute(
 
     kind = runs.BACKFILL if isinstance(run, Backfill) else runs.REPLAY
     report = run.report
-    listed = [] if manifest is None else gaps.read_manifest(manifest)
-    missing_before = db.read_sync(lambda tx: gaps.find_missing(tx, source, listed))
+    expected = [] if manifest is None else gaps.read_manifest(manifest)
+    missing_before = db.read_sync(lambda tx: gaps.find_missing(tx, source, expected))
     dry_run = DryRun(db, db.registry)
     id = None
     origin = None
@@ -231,7 +240,7 @@ def _execute(
             if manifest is not None:
                 missing = db.read_sync(lambda tx: gaps.find_missing(tx, source, missing_before))
                 counts = {"missing_before": len(missing_before), "missing_after": len(missing)}
-                summary["gaps"] = {"expected": len(listed), **counts}
+                summary["gaps"] = {"expected": len(expected), **counts}
             if id is not None:
                 db.act(runs.record_end, id, summary)
         except LandedError as e:  # the report is still printed
@@ -248,14 +257,16 @@ def _execute(
 
 
 def _format_results(document: dict[str, Any], report: Report) -> Iterator[str]:
-    for one in report.rejected:
-        yield f"line {one['line']}: {one['reason']}: {one['detail']}"
-    if any(one["reason"] == "timestamp_out_of_range" for one in report.rejected):
+    for rejection in report.rejected:
+        yield f"line {rejection['line']}: {rejection['reason']}: {rejection['detail']}"
+    if any(rejection["reason"] == "timestamp_out_of_range" for rejection in report.rejected):
         yield "To accept valid signatures with old timestamps, pass --stale-signatures."
     yield from (f"new effect {key}" for key in document.get("effects", ()))
     yield from document.get("tasks", ())
     yield from (f"handler failed: {failure}" for failure in document.get("failures", ()))
-    counts = ", ".join(f"{n:,} {name.replace('_', ' ')}" for name, n in report.counts.items())
+    counts = ", ".join(
+        f"{count:,} {name.replace('_', ' ')}" for name, count in report.counts.items()
+    )
     yield f"Processed {report.done:,} of {report.total:,}: {counts}."
     if (gaps := document["gaps"]) is None:
         yield "Gaps: not measured. To find events that were never received, pass --manifest FILE."
@@ -296,8 +307,8 @@ def _stop_signals() -> Iterator[Callable[[], bool]]:
 
     def stop(number: int, _frame: object) -> None:
         received.append(number)
-        for one in numbers:
-            signal.signal(one, signal.SIG_DFL)
+        for stop_signal in numbers:
+            signal.signal(stop_signal, signal.SIG_DFL)
 
     previous = {number: signal.signal(number, stop) for number in numbers}
     try:

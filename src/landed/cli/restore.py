@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from landed.cli.database import OpenedDatabase
     from landed.db.connection import AppConnection
     from landed.ops.audit import Action
-    from landed.ops.restores import Recorded
+    from landed.ops.restores import RestoreHistory
 
 _MINUTES_MAX: Final = 30 * 24 * 60
 _OUTCOMES: Final = {
@@ -90,9 +90,9 @@ def _restore(
         backup_us=None if backup_time is None else parse_time(backup_time, "--backup-time"),
         suspect_us=suspect_for * 60_000_000,
     )
-    recorded = _record(db, confirm, is_dry_run=is_dry_run)
-    counts = _mark(db, recorded, is_dry_run=is_dry_run)
-    last = recorded.restores[-1]
+    history = _record(db, confirm, is_dry_run=is_dry_run)
+    counts = _mark(db, history, is_dry_run=is_dry_run)
+    last = history.restores[-1]
     lines = [
         f"Transactions between {when(last.lost_from)} and {when(last.at)} may be lost.",
         f"Effects {'to mark' if is_dry_run else 'marked'} as unknown: {counts.total():,}",
@@ -102,7 +102,7 @@ def _restore(
         else "Start the workers, and recover that interval's events. For Stripe, run `landed catch-up`.",
     ]
     unknown = {name: counts[name] for name in restores.OUTCOMES}
-    document = {"is_dry_run": is_dry_run, **recorded.result.after, "unknown": unknown}
+    document = {"is_dry_run": is_dry_run, **history.result.after, "unknown": unknown}
     return CommandResult(document, lines)
 
 
@@ -110,26 +110,26 @@ restore = with_options(_restore)
 
 
 def _record(
-    db: OpenedDatabase, record: Callable[[AppConnection], Recorded], *, is_dry_run: bool
-) -> Recorded:
+    db: OpenedDatabase, record: Callable[[AppConnection], RestoreHistory], *, is_dry_run: bool
+) -> RestoreHistory:
     from landed.db import lineage
 
-    def work(tx: AppConnection) -> Recorded:
+    def work(tx: AppConnection) -> RestoreHistory:
         savepoint = tx.conn.begin_nested()
-        recorded = record(tx)
+        history = record(tx)
         if is_dry_run:
             savepoint.rollback()
         else:
             savepoint.commit()
-        return recorded
+        return history
 
-    recorded = db.transact_sync(work)
+    history = db.transact_sync(work)
     if not is_dry_run:
-        lineage.remember_sighting(db.context, recorded.sighting)
-    return recorded
+        lineage.remember_sighting(db.context, history.sighting)
+    return history
 
 
-def _mark(db: OpenedDatabase, recorded: Recorded, *, is_dry_run: bool) -> Counter[str]:
+def _mark(db: OpenedDatabase, history: RestoreHistory, *, is_dry_run: bool) -> Counter[str]:
     from landed.ops import restores
 
     ids = db.read_sync(restores.find_open)
@@ -137,7 +137,7 @@ def _mark(db: OpenedDatabase, recorded: Recorded, *, is_dry_run: bool) -> Counte
     counts: Counter[str] = Counter()
 
     def mark(batch: list[UUID]) -> Counter[str]:
-        return db.act(restores.mark, batch, recorded.restores, registry, is_dry_run=is_dry_run)
+        return db.act(restores.mark, batch, history.restores, registry, is_dry_run=is_dry_run)
 
     for start in range(0, len(ids), restores.BATCH):
         batch = ids[start : start + restores.BATCH]

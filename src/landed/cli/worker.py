@@ -140,7 +140,9 @@ def worker(
         )
     app.runtime.load_secrets(ENVIRON)
     log = log_to(log_format, SystemClock(), is_verbose=verbose)
-    app.runtime.on_event = _both(app.runtime.on_event, log, only_second=_LOGGED_BY_BOTH)
+    app.runtime.on_event = _combine_callbacks(
+        app.runtime.on_event, log, only_second=_LOGGED_BY_BOTH
+    )
     app.runtime.auto_migrate &= not no_migrate
     options = WorkOptions(
         queues=None if queues is None else tuple(filter(None, map(str.strip, queues.split(",")))),
@@ -152,29 +154,29 @@ def worker(
         web_app=_find_web_app(target, app) if lifespan else None,
     )
     with suppress(asyncio.CancelledError):  # by a second signal
-        run_coroutine(_work(app, options))
+        run_coroutine(_run_worker(app, options))
 
 
 def _find_web_app(target: str, app: Landed) -> Any:
     """Return the application that ``target`` names, or else the one on which Landed is installed."""
     if "starlette" not in sys.modules:
         return None
-    _, named = import_target(target)
-    if hasattr(getattr(named, "router", None), "lifespan_context"):
-        return named
+    _, target_object = import_target(target)
+    if hasattr(getattr(target_object, "router", None), "lifespan_context"):
+        return target_object
     if not app._resources.web_apps:
         return None
     from landed.frameworks.fastapi.routes import find_outermost
 
-    if len(found := find_outermost(app._resources.web_apps)) > 1:
+    if len(web_apps := find_outermost(app._resources.web_apps)) > 1:
         raise ConfigurationError(
-            f"{app.name} is installed on {len(found)} applications, so it is unclear whose startup to run. "
+            f"{app.name} is installed on {len(web_apps)} applications, so it is unclear whose startup to run. "
             "Name one of them, such as shop:app, or pass --no-lifespan."
         )
-    return found[0]
+    return web_apps[0]
 
 
-async def _work(app: Landed, options: WorkOptions) -> None:
+async def _run_worker(app: Landed, options: WorkOptions) -> None:
     # Installed first, so that a signal during startup is handled too.
     shutdown = _Shutdown()
     async with AsyncExitStack() as stack:
@@ -194,11 +196,11 @@ async def _work(app: Landed, options: WorkOptions) -> None:
                 outcomes[attempt[2]] += 1
 
         if options.is_once:
-            app.runtime.on_event = _both(app.runtime.on_event, count)
+            app.runtime.on_event = _combine_callbacks(app.runtime.on_event, count)
         worker = app.worker(
             queues=options.queues, concurrency=options.concurrency, grace=options.grace_s
         )
-        shutdown.stops(worker)
+        shutdown.attach(worker)
         if options.is_once:
             await worker.run_until_idle()
             await worker._close()
@@ -242,9 +244,12 @@ async def serve_metrics(app: Landed, worker: Worker, address: str | None) -> Asy
         "/healthz": lambda: probes.check_liveness(app.runtime),
         "/readyz": check_readiness,
     }
-    at = parse_address(address, "--admin")
-    async with serve_admin(pages, host=at.host, port=at.port) as port:
-        typer.echo(f"landed worker: metrics at http://{at._replace(port=port)}/metrics", err=True)
+    listen_address = parse_address(address, "--admin")
+    async with serve_admin(pages, host=listen_address.host, port=listen_address.port) as port:
+        typer.echo(
+            f"landed worker: metrics at http://{listen_address._replace(port=port)}/metrics",
+            err=True,
+        )
         yield
 
 
@@ -262,10 +267,10 @@ class _Shutdown:
     def __init__(self) -> None:
         self._signals = 0
         self._worker: Worker | None = None
-        self._running = asyncio.current_task()
+        self._main_task = asyncio.current_task()
         on_stop_signal(lambda _: self._on_signal())
 
-    def stops(self, worker: Worker) -> None:
+    def attach(self, worker: Worker) -> None:
         self._worker = worker
         if self._signals:
             worker.stop()
@@ -277,9 +282,9 @@ class _Shutdown:
         if self._signals == 1:
             grace_s = _GRACE_S if self._worker is None else self._worker.longest_grace_s
             exit_after(grace_s + STUCK_S)
-        elif self._running is not None:
+        elif self._main_task is not None:
             exit_after(STUCK_S)
-            self._running.cancel()
+            self._main_task.cancel()
 
 
 def exit_after(seconds: float) -> None:
@@ -307,7 +312,7 @@ _LOGGED_BY_BOTH: Final = ("worker.storage_failed", "app.warned")
 """The events for which the application's callback and the command's log would print the same line."""
 
 
-def _both(
+def _combine_callbacks(
     first: EventCallback, second: EventCallback, *, only_second: tuple[str, ...] = ()
 ) -> EventCallback:
     def on_event(name: str, fields: Mapping[str, object]) -> None:
@@ -365,7 +370,9 @@ def receive(
     address = parse_address(listen, "--listen")
     _check_listen_address(address, is_trusted=insecure)
     app = load_app(target)
-    on_event = _quiet(log_to(log_format, SystemClock(), is_verbose=verbose), is_verbose=verbose)
+    on_event = _skip_routine_events(
+        log_to(log_format, SystemClock(), is_verbose=verbose), is_verbose=verbose
+    )
     run_coroutine(_receive(app, address, on_event, is_grouping=group, auto_migrate=not no_migrate))
 
 
@@ -393,14 +400,14 @@ async def _serve(app: WebhookApp, address: ListenAddress) -> None:
     from landed._internal.sockets import bind
 
     try:
-        listening = bind(address.host, address.port)
+        listener = bind(address.host, address.port)
     except OSError as e:
         raise ConfigurationError(f"Cannot listen on {address}: {e}") from None
-    with listening:
-        bound = ListenAddress(address.host, listening.getsockname()[1])
+    with listener:
+        bound = ListenAddress(address.host, listener.getsockname()[1])
         await serve(
             app,
-            listening,
+            listener,
             on_ready=lambda: typer.echo(f"landed receive: listening on http://{bound}"),
             grace_s=_GRACE_S,
             connections_max=_CONNECTIONS_MAX,
@@ -417,7 +424,7 @@ def _check_listen_address(address: ListenAddress, *, is_trusted: bool) -> None:
         )
 
 
-def _quiet(on_event: EventCallback, *, is_verbose: bool) -> EventCallback:
+def _skip_routine_events(on_event: EventCallback, *, is_verbose: bool) -> EventCallback:
     def filtered(name: str, fields: Any) -> None:
         if is_verbose or name not in ("intake.received", "crash_point"):
             on_event(name, fields)
@@ -456,7 +463,7 @@ def dev(
     In another terminal: landed dev shop:app --send stripe:charge.refunded --data '{"id": "ch_1"}'
     """
     if send is not None:
-        _send(port, send, data)
+        _send_test_event(port, send, data)
         return
     if data != "{}":
         raise typer.BadParameter("This option requires --send.", param_hint="--data")
@@ -480,14 +487,16 @@ def _check_asgi_app(target: str) -> bool:
     from landed.app import Landed
     from landed.db.engines import close_engine
 
-    module, found = import_target(target)
-    if not callable(found) or isinstance(found, type):
+    module, asgi_app = import_target(target)
+    if not callable(asgi_app) or isinstance(asgi_app, type):
         raise ConfigurationError(
             f"{target} is not an ASGI application. Name your FastAPI object, such as "
             f"{module.__name__}:app."
         )
     applications = [value for value in vars(module).values() if isinstance(value, Landed)]
-    runtimes = [one.runtime for one in applications if one._resources.has_runtime]
+    runtimes = [
+        application.runtime for application in applications if application._resources.has_runtime
+    ]
     for runtime in runtimes:
         try:
             runtime.database.ping()
@@ -496,10 +505,10 @@ def _check_asgi_app(target: str) -> bool:
     return bool(runtimes) or not applications  # another module may have the Landed object
 
 
-def _send(port: int, what: str, data: str) -> None:
+def _send_test_event(port: int, event_name: str, data: str) -> None:
     import httpx
 
-    source, _, type = what.partition(":")
+    source, _, type = event_name.partition(":")
     try:
         body: Any = {"source": source, "type": type, "data": json.loads(data)}
     except ValueError as e:
@@ -514,10 +523,10 @@ def _send(port: int, what: str, data: str) -> None:
         ) from None
     if response.status_code != 200:
         raise ConfigurationError(
-            f"{what} was rejected ({response.status_code}): {response.text[:500]}"
+            f"{event_name} was rejected ({response.status_code}): {response.text[:500]}"
         )
     event = response.json()
-    typer.echo(f"sent {what}")
+    typer.echo(f"sent {event_name}")
     for line in event["timeline"]:
         echo(f"  {line['text']}" + (f": {line['detail']}" if line["detail"] else ""))
     if event["state"] in ("waiting", "ignored"):

@@ -24,7 +24,7 @@ from landed.ops.activity import (
     Activity,
     Filter,
     Item,
-    Position,
+    ItemPosition,
 )
 from landed.ops.monitoring import stats
 from landed.ops.timeline import load_timelines
@@ -123,11 +123,11 @@ def parse_filter(query: Mapping[str, str], now_us: int) -> Filter:
     since_us = _time_us(query, "since", 0)
     if period := _choice(query, "period", _PERIODS):
         since_us = max(since_us, now_us - _PERIODS[period][0] * _US)
-    before = Position(_time_us(query, "until", TIME_MAX_US), UUID(int=0))
+    before = ItemPosition(_time_us(query, "until", TIME_MAX_US), UUID(int=0))
     if query.get("before"):
         if not (cursor := _CURSOR.fullmatch(query["before"])):
             raise InvalidRequestError("before must be the cursor from the previous page.")
-        before = min(before, Position(int(cursor[1]), UUID(cursor[2])))
+        before = min(before, ItemPosition(int(cursor[1]), UUID(cursor[2])))
     return Filter(
         kind=_choice(query, "kind", KINDS),
         state=_choice(query, "state", STATES),
@@ -147,7 +147,9 @@ def activity_page(db: AppConnection, query: Mapping[str, str]) -> Json:
     activity = Activity(db)
     filter = parse_filter(query, activity.now_us)
     items, last = activity.page(filter)
-    names = dict.fromkeys((one.kind, display_name(one.name)) for one in activity.functions)
+    names = dict.fromkeys(
+        (function.kind, display_name(function.name)) for function in activity.functions
+    )
     return {
         "items": [_format_item(item) for item in items],
         "next": last and f"{last.at_us}-{last.id.hex}",
@@ -180,13 +182,17 @@ def _chart(db: AppConnection, activity: Activity, filter: Filter, period: str) -
         start: Counter() for start in range(end_us - length_s * _US, end_us, step_us)
     }
     kind = {"event": "handler"}.get(filter.kind or "", filter.kind)
-    stored = [one.name for one in activity.functions if display_name(one.name) == filter.function]
+    stored_names = [
+        function.name
+        for function in activity.functions
+        if display_name(function.name) == filter.function
+    ]
     points = stats.activity(
         db,
         since_us=min(steps),
         step_s=step_s,
         kind=None if filter.function else kind,  # a done callback is counted as a handler
-        functions=[filter.function, *stored] if filter.function else (),
+        functions=[filter.function, *stored_names] if filter.function else (),
     )
     for point in points:
         if point.start_us in steps and point.outcome in _SERIES:
@@ -226,13 +232,13 @@ def workers_page(db: AppConnection, registry: Registry) -> Json:
     return {
         "workers": [
             {
-                "name": f"{one.host}:{one.pid}",
-                "version": one.version,
-                "started_at": moment(one.started_at),
-                "seen_at": moment(one.seen_at),
-                "is_alive": one.is_alive,
+                "name": f"{worker.host}:{worker.pid}",
+                "version": worker.version,
+                "started_at": moment(worker.started_at),
+                "seen_at": moment(worker.seen_at),
+                "is_alive": worker.is_alive,
             }
-            for one in stats.workers(db)
+            for worker in stats.workers(db)
         ],
         "queues": _format_queues(db),
         "count_max": stats.DEPTH_MAX,
@@ -253,16 +259,16 @@ def workers_page(db: AppConnection, registry: Registry) -> Json:
 def _format_queues(db: AppConnection) -> list[Json]:
     """Return the length of each function's queue. The event types of a handler are added up."""
     groups: dict[tuple[str, str], list[stats.QueueStats]] = {}
-    for one in stats.queues(db):
-        if one.due or one.scheduled:
-            groups.setdefault((one.queue, display_name(one.function)), []).append(one)
+    for entry in stats.queues(db):
+        if entry.due or entry.scheduled:
+            groups.setdefault((entry.queue, display_name(entry.function)), []).append(entry)
     rows: list[Json] = [
         {
             "function": function,
             "is_lookup": queue.startswith("reconcile:"),
-            "due": sum(one.due for one in group),
-            "scheduled": sum(one.scheduled for one in group),
-            "oldest_due_s": max(one.oldest_due_s for one in group),
+            "due": sum(entry.due for entry in group),
+            "scheduled": sum(entry.scheduled for entry in group),
+            "oldest_due_s": max(entry.oldest_due_s for entry in group),
         }
         for (queue, function), group in groups.items()
     ]
@@ -396,8 +402,8 @@ def reveal(runtime: Runtime, id: UUID, body: Json, *, actor: str) -> Json:
 
     return {
         "payloads": [
-            {"text": one[:_PAYLOAD_BYTES_SHOWN].decode(errors="replace"), "bytes": len(one)}
-            for one in _transact(runtime, work)
+            {"text": payload[:_PAYLOAD_BYTES_SHOWN].decode(errors="replace"), "bytes": len(payload)}
+            for payload in _transact(runtime, work)
         ],
         "bytes_shown": _PAYLOAD_BYTES_SHOWN,
     }

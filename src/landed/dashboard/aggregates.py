@@ -21,7 +21,7 @@ _PAYLOAD_CHARS_SHOWN: Final = 65_536
 async def find(runtime: Runtime, subject: str) -> Json | None:
     """Return the history of the aggregate that a search names, without payloads, or ``None``."""
     history = await runtime.find_history(subject, has_payloads=False)
-    return None if history is None else _format(history)
+    return None if history is None else _format_history(history)
 
 
 async def reveal(runtime: Runtime, body: Json, *, actor: str) -> tuple[int, Json]:
@@ -40,10 +40,10 @@ async def reveal(runtime: Runtime, body: Json, *, actor: str) -> tuple[int, Json
         return 409, {"title": history.problem}
     action = Action(action_id=uuid4(), actor=actor, reason=reason)
     await runtime.background_database.transact(lambda db: record_reveal(db, action, history))
-    return 200, _format(history)
+    return 200, _format_history(history)
 
 
-def _format(history: History) -> Json:
+def _format_history(history: History) -> Json:
     return {
         "subject": history.subject,
         "version": len(history.events),
@@ -51,13 +51,13 @@ def _format(history: History) -> Json:
         "state": _shorten(history.state),
         "events": [
             {
-                "version": one.version,
-                "at": moment(one.at_us),
-                "name": one.name,
-                "caller": one.caller,
-                "payload": _shorten(one.payload),
+                "version": event.version,
+                "at": moment(event.at_us),
+                "name": event.name,
+                "caller": event.caller,
+                "payload": _shorten(event.payload),
             }
-            for one in history.events[-EVENTS_SHOWN:]
+            for event in history.events[-EVENTS_SHOWN:]
         ],
     }
 

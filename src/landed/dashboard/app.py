@@ -71,13 +71,13 @@ Read = Callable[[Callable[[IncidentList], Any]], Awaitable[Any]]
 """Runs a query in its own read transaction."""
 
 _PAUSE_S: Final = 2.0
-_DEVELOPERS_PAUSE_S: Final = 0.5
+_DEV_PAUSE_S: Final = 0.5
 _TICK_S: Final = 0.25
 """How often a stream checks whether the server is shutting down, in seconds."""
-_LENGTH_S: Final = 15.0
+_STREAM_S: Final = 15.0
 """The duration of one stream, after which the page reconnects.
 
-It bounds the shutdown delay of servers for which ``server_stops`` does not work.
+It bounds the shutdown delay of servers for which ``is_server_stopping`` does not work.
 """
 
 
@@ -94,7 +94,7 @@ class Live:
         self._events = events
         self._open: dict[str, Json] = {}
         """The open incidents of the last poll, by id."""
-        self._arrived: dict[str, Json] = {}
+        self._known_events: dict[str, Json] = {}
 
     async def lines(self) -> AsyncIterator[str]:
         """Poll for changed incidents and webhook events, and yield server-sent events.
@@ -102,29 +102,29 @@ class Live:
         The state at the first poll is not sent, because the browser has just loaded it.
         """
         yield "retry: 1000\n\n"
-        pause_s = _PAUSE_S if self._events is None else _DEVELOPERS_PAUSE_S
-        for round_ in range(int(_LENGTH_S / pause_s)):
+        pause_s = _PAUSE_S if self._events is None else _DEV_PAUSE_S
+        for poll_number in range(int(_STREAM_S / pause_s)):
             entries = await self._read(self._entries)
             events = await self._events.read() if self._events else []
-            result = [("incident", one) for one in _changes(self._open, entries)]
-            result += [("event", one) for one in _changes(self._arrived, events)]
-            for kind, document in result if round_ else ():
+            changes = [("incident", incident) for incident in _find_changes(self._open, entries)]
+            changes += [("event", event) for event in _find_changes(self._known_events, events)]
+            for kind, document in changes if poll_number else ():
                 yield f"event: {kind}\ndata: {json.dumps(document)}\n\n"
             yield ": still here\n\n"
             for _ in range(int(pause_s / _TICK_S)):
-                if server_stops():
+                if is_server_stopping():
                     return
                 await asyncio.sleep(_TICK_S)
 
     def _entries(self, incident_list: IncidentList) -> list[Json]:
         """Return the open incidents, plus those closed since the dashboard last refreshed."""
         entries, _ = incident_list.page()
-        there = {entry["id"] for entry in entries}
-        gone = [self._open.pop(id) for id in list(self._open) if id not in there]
+        open_ids = {entry["id"] for entry in entries}
+        closed = [self._open.pop(id) for id in list(self._open) if id not in open_ids]
         return entries + [
-            incident_list.one_or_resolved(one["id"], after_us=_since_us(one))
-            or {**one, "version": incident_list.now_us, "ended": _CLOSED_ELSEWHERE}
-            for one in gone
+            incident_list.one_or_resolved(incident["id"], after_us=_since_us(incident))
+            or {**incident, "version": incident_list.now_us, "ended": _CLOSED_ELSEWHERE}
+            for incident in closed
         ]
 
 
@@ -132,21 +132,25 @@ def _since_us(entry: Json) -> int:
     return int(datetime.fromisoformat(entry["since"]).timestamp()) * 1_000_000
 
 
-def _changes(known: dict[str, Json], found: list[Json]) -> list[Json]:
+def _find_changes(known: dict[str, Json], current: list[Json]) -> list[Json]:
     """Return the items in ``found`` that are new or changed since the dashboard's last poll.
 
     ``known`` holds the previous items by id, and is updated in place.
     """
-    changes = [one for one in found if _plain(known.get(one["id"], {})) != _plain(one)]
-    known.update({one["id"]: one for one in found if not one.get("ended")})
+    changes = [
+        item
+        for item in current
+        if _without_version(known.get(item["id"], {})) != _without_version(item)
+    ]
+    known.update({item["id"]: item for item in current if not item.get("ended")})
     return changes
 
 
-def _plain(document: Json) -> Json:
+def _without_version(document: Json) -> Json:
     return {**document, "version": 0}
 
 
-def server_stops() -> bool:
+def is_server_stopping() -> bool:
     """Return whether the uvicorn server is shutting down, so that streaming responses can end."""
     server = getattr(signal.getsignal(signal.SIGTERM), "__self__", None)
     return bool(getattr(server, "should_exit", False))
@@ -167,7 +171,7 @@ _DEV_COOKIE: Final = "landed_dev_token"
 METHODS: Final = ("GET", "HEAD", "POST")
 BODY_BYTES_MAX: Final = 2**20
 _PAGES: Final = {"": "index.html", "activity": "activity.html", "workers": "workers.html"}
-_DEVELOPERS_PAGES: Final = {**_PAGES, "dev": "dev.html"}
+_DEV_PAGES: Final = {**_PAGES, "dev": "dev.html"}
 
 
 def is_monitoring(path: str, only: str | None) -> bool:
@@ -180,10 +184,10 @@ def is_static(path: str) -> bool:
     return path.startswith("static/") and path.endswith((".js", ".css", ".svg"))
 
 
-def _file(name: str) -> Response:
-    if (found := static_file(name, shared_files())) is None:
+def _file_response(name: str) -> Response:
+    if (file := static_file(name, shared_files())) is None:
         return PlainTextResponse("Not found.", 404)
-    return Response(found.data, media_type=found.kind)
+    return Response(file.data, media_type=file.kind)
 
 
 class Dashboard:
@@ -212,7 +216,7 @@ class Dashboard:
         self._runtime = intake.runtime
         self._auth = auth
         self._only = only
-        self._pages = _DEVELOPERS_PAGES if intake.runtime.is_dev else _PAGES
+        self._pages = _DEV_PAGES if intake.runtime.is_dev else _PAGES
         self._readiness: asyncio.Future[Reply] | None = None
 
     async def __call__(
@@ -236,7 +240,7 @@ class Dashboard:
             )
         else:
             try:
-                response = await self._page(Request(scope, receive), path)
+                response = await self._handle_dashboard_request(Request(scope, receive), path)
             except ClientDisconnect:
                 return  # there is no client to respond to
             response.headers.update(PAGE_HEADERS)
@@ -272,11 +276,11 @@ class Dashboard:
             reply = await on_thread(respond, name="landed metrics")
         return Response(reply.body, reply.status, reply.headers)
 
-    async def _page(self, request: Request, path: str) -> Response:
+    async def _handle_dashboard_request(self, request: Request, path: str) -> Response:
         if request.method not in METHODS:  # many login checks let OPTIONS through, for CORS
             return PlainTextResponse("Method not allowed.", 405, {"allow": ", ".join(METHODS)})
         if is_static(path):
-            return _file(path.removeprefix("static/"))
+            return _file_response(path.removeprefix("static/"))
         # An address proves nothing: behind a local proxy or a tunnel, every request is local.
         is_dev = self._runtime.is_dev
         token = is_dev and (request.query_params.get("token") or request.cookies.get(_DEV_COOKIE))
@@ -308,7 +312,9 @@ class Dashboard:
         after = check_text("after", query.get("after", ""))
         match path.split("/"):
             case ["api", "incidents"]:
-                document = await self._read(lambda t: t.document(self._name, actor, after))
+                document = await self._read(
+                    lambda incident_list: incident_list.document(self._name, actor, after)
+                )
                 return JSONResponse({**document, "is_dev": self._runtime.is_dev})
             case ["api", "activity"]:
                 return await self._with_header(actor, lambda db: activity.activity_page(db, query))
@@ -320,35 +326,47 @@ class Dashboard:
                 )
             case ["api", "incidents", id, "items"]:
                 await self._audit_access(actor, lambda conn: subjects_of(conn, id))
-                return JSONResponse(await self._read(lambda t: t.items(id, after)))
+                return JSONResponse(
+                    await self._read(lambda incident_list: incident_list.items(id, after))
+                )
             case ["api", "find"]:
                 text = check_text("q", query.get("q", ""))
                 await self._audit_access(actor, lambda conn: subjects_named(conn, text))
-                return JSONResponse({"found": await self._read(lambda t: t.find(text))})
+                return JSONResponse(
+                    {"found": await self._read(lambda incident_list: incident_list.find(text))}
+                )
             case ["api", "aggregates"]:
                 text = check_text("q", query.get("q", ""))
                 return JSONResponse({"aggregate": await aggregates.find(self._runtime, text)})
             case ["api", "events"] if self._runtime.is_dev:
-                result = {"app": self._name, "total": await self._read(lambda t: t.total())}
+                result = {
+                    "app": self._name,
+                    "total": await self._read(lambda incident_list: incident_list.total()),
+                }
                 return JSONResponse({**await Events(self._intake).all(), **result})
             case ["api", "live"]:
                 live = Live(self._read, Events(self._intake) if self._runtime.is_dev else None)
                 return StreamingResponse(live.lines(), media_type="text/event-stream")
             case _:
-                return _file(self._pages.get(path, ""))
+                return _file_response(self._pages.get(path, ""))
 
     async def _with_header(self, actor: str, read: Callable[[AppConnection], Json]) -> Response:
         """Return a page's data together with that of the header bar."""
         header = {"app": self._name, "actor": actor, "is_dev": self._runtime.is_dev}
-        document = await self._read(lambda t: {**read(t.db), "open_incidents": t.total()})
+        document = await self._read(
+            lambda incident_list: {
+                **read(incident_list.db),
+                "open_incidents": incident_list.total(),
+            }
+        )
         return JSONResponse({**header, **document})
 
     async def _item(self, id: UUID, actor: str) -> Response:
         await self._audit_access(actor, lambda _: [id])
-        found = await self._runtime.background_database.read(lambda db: activity.item_page(db, id))
-        if found is None:
+        page = await self._runtime.background_database.read(lambda db: activity.item_page(db, id))
+        if page is None:
             return JSONResponse({"title": "It does not exist, or retention has deleted it."}, 404)
-        return JSONResponse(found)
+        return JSONResponse(page)
 
     async def _post(self, request: Request, path: list[str], actor: str) -> Response:
         """Handle a POST request to the dashboard's API."""
@@ -388,12 +406,12 @@ class Dashboard:
                 case ["api", "aggregates", "payload"]:
                     status, result = await aggregates.reveal(self._runtime, body, actor=actor)
                 case ["api", "handled", id]:
-                    why = check_text("reason", body.get("reason", ""))
-                    status, result = await self._replay(UUID(id), actor, why, key)
+                    reason = check_text("reason", body.get("reason", ""))
+                    status, result = await self._replay(UUID(id), actor, reason, key)
                 case ["api", "events"] if self._runtime.is_dev:
                     status, result = await Events(self._intake).send(body, key)
                 case ["api", "events", id, "again"] if self._runtime.is_dev:
-                    status, result = await Events(self._intake).again(id)
+                    status, result = await Events(self._intake).retry(id)
                 case _:
                     status = 404
                     result = {"title": "There is no such action."}
@@ -418,23 +436,25 @@ class Dashboard:
         except ActionRejectedError as e:
             return 409, {
                 "title": str(e),
-                "incident": await self._read(lambda t: t.one_or_resolved(id)),
+                "incident": await self._read(
+                    lambda incident_list: incident_list.one_or_resolved(id)
+                ),
             }
         runtime.notify()
         return 200, {"incident": entry}
 
-    async def _replay(self, id: UUID, actor: str, why: str, key: str) -> tuple[int, Json]:
+    async def _replay(self, id: UUID, actor: str, reason: str, key: str) -> tuple[int, Json]:
         """Run a stored event's handlers again. Return the HTTP status and JSON body.
 
         If the reason ``why`` is empty, this is a dry run whose changes are rolled back.
         """
-        if 0 < len(why) < WHY_CHARS_MIN:
+        if 0 < len(reason) < WHY_CHARS_MIN:
             return 422, {"title": REASON_MISSING}
         await self._runtime.run_off_loop(self._runtime.prepare)
         runtime = self._runtime
-        action = Action(action_id=uuid5(id, f"{actor}/{key}"), actor=actor, reason=why)
+        action = Action(action_id=uuid5(id, f"{actor}/{key}"), actor=actor, reason=reason)
         try:
-            if not why:
+            if not reason:
                 dry_run = DryRun(runtime.background_database, runtime.registry)
                 await dry_run.try_single(actor, id)
                 return 200, dry_run.to_json()
@@ -444,9 +464,11 @@ class Dashboard:
         except ActionRejectedError as e:
             return 409, {"title": str(e)}
         runtime.notify()
-        return 200, {"by": actor, "reason": why}
+        return 200, {"by": actor, "reason": reason}
 
-    async def _audit_access(self, actor: str, at: Callable[[Connection], Collection[UUID]]) -> None:
+    async def _audit_access(
+        self, actor: str, find_ids: Callable[[Connection], Collection[UUID]]
+    ) -> None:
         """Record in the audit log that ``actor`` viewed the history of events, jobs or effects.
 
         ``at`` is a query that returns their ids. Nothing is recorded unless payload encryption is
@@ -458,7 +480,7 @@ class Dashboard:
         action = Action(action_id=uuid4(), actor=actor, reason="viewed in the dashboard")
 
         def record_access(db: AppConnection) -> None:
-            result = load_timelines(db, at(db.conn))
+            result = load_timelines(db, find_ids(db.conn))
             audit_timelines(
                 db, action, {timeline.id: timeline.kind for timeline in result.values()}
             )
@@ -477,18 +499,18 @@ class Dashboard:
         if self._auth is None:
             return None
         if inspect.iscoroutinefunction(self._auth):
-            found: object = self._auth(request)
+            user: object = self._auth(request)
         else:  # it usually queries the database, which must not block the application's event loop
-            found = await run_in_threadpool(self._auth, request)
-        if inspect.isawaitable(found):
-            found = await found
-        if isinstance(found, Operator):
-            return found.name
-        if found is not None:
+            user = await run_in_threadpool(self._auth, request)
+        if inspect.isawaitable(user):
+            user = await user
+        if isinstance(user, Operator):
+            return user.name
+        if user is not None:
             _LOG.warning(
                 "The dashboard denied access, because auth returned a %s. Return Operator(user.email) "
                 "to grant access, or None to deny it.",
-                type(found).__name__,
+                type(user).__name__,
             )
         return None
 

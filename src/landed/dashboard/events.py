@@ -31,11 +31,11 @@ from landed.worker.store.subscriptions import display_name
 
 Json = dict[str, Any]
 
-SHOWN: Final = 50
+EVENTS_SHOWN: Final = 50
 HANDLED_TRIES: Final = 40
-HANDLED_EACH_S: Final = 0.05
+HANDLED_POLL_S: Final = 0.05
 """A request waits for the event's handlers for up to ``HANDLED_TRIES`` times this many seconds."""
-_AGAIN: Final = {
+_REDELIVERY_TEXT: Final = {
     "duplicate": ("Received again", "a duplicate, so no handler ran"),
     "conflict": ("Received again with a different payload", "the first payload is used"),
 }
@@ -94,14 +94,14 @@ class Events:
         """Return the newest received events as JSON, optionally only those with these row ids."""
 
         def work(db: AppConnection) -> list[Json]:
-            newest = select(receipts)
+            query = select(receipts)
             if ids is not None:
-                newest = newest.where(receipts.c.receipt_id.in_(ids))
+                query = query.where(receipts.c.receipt_id.in_(ids))
             rows = db.conn.execute(
-                newest.order_by(receipts.c.received_at.desc()).limit(SHOWN)
+                query.order_by(receipts.c.received_at.desc()).limit(EVENTS_SHOWN)
             ).all()
             progress = _load_states(db, rows)
-            return [self._event(row, progress[row.receipt_id]) for row in rows]
+            return [self._format_event(row, progress[row.receipt_id]) for row in rows]
 
         return await self._runtime.background_database.read(work)
 
@@ -115,17 +115,17 @@ class Events:
                 ``data``.
             key: The request's idempotency key, from which a new event id is derived.
         """
-        first = await self._first(options.get("id"))
+        original = await self._load_event(options.get("id"))
         payload = options.get("payload") or {}
-        type = first.type if first else options.get("type") or str(payload.get("type", ""))
-        name = first.source if first else options.get("source") or self._source_of(type)
+        type = original.type if original else options.get("type") or str(payload.get("type", ""))
+        name = original.source if original else options.get("source") or self._source_of(type)
         source = self._intake.sources.get(name)
         if source is None:
             available = ", ".join(self._intake.sources) or "none"
             return 404, {
                 "title": f"There is no webhook source {name!r}. Available sources: {available}."
             }
-        receiving = await self._intake.app()  # loads the secret that signs the event
+        webhook_app = await self._intake.app()  # loads the secret that signs the event
         if source.provider.has_configured_secret:
             return 409, {
                 "title": f"{name} has a real secret, so only its provider can send events. "
@@ -135,19 +135,19 @@ class Events:
         if "data" in options:
             headers, body = source.provider.sign(type, options["data"], id)
         else:
-            is_same = first is not None and not options.get("fresh", True)
-            sent = (
-                if_readable(first.body)
-                if is_same and _document(source, first.body) == payload
+            is_same = original is not None and not options.get("fresh", True)
+            original_body = (
+                if_readable(original.body)
+                if is_same and _decode_body(source, original.body) == payload
                 else None
             )
             headers, body = source.provider.sign_document(
-                type, payload, first.event_id if is_same else id, body=sent
+                type, payload, original.event_id if is_same else id, body=original_body
             )
-        lines = {name.lower(): [value] for name, value in headers.items()}
+        header_values = {name.lower(): [value] for name, value in headers.items()}
         # Under WSGI, there is no event loop for the receiver's tasks.
         response = await blocking.to_thread(
-            lambda: receiving.receiver.receive_sync(name, lines, body)
+            lambda: webhook_app.receiver.receive_sync(name, header_values, body)
         )
         if isinstance(response, RejectedDelivery):
             return response.status, {"title": response.detail}
@@ -155,61 +155,62 @@ class Events:
         assert not isinstance(item, RejectedDelivery), (
             "a delivery of one event is rejected as a whole"
         )
-        event = await self._handled(item.receipt_id)
-        if (word := disposition_name(item)) in _AGAIN:
-            text, detail = _AGAIN[word]
+        event = await self._wait_until_handled(item.receipt_id)
+        if (disposition := disposition_name(item)) in _REDELIVERY_TEXT:
+            text, detail = _REDELIVERY_TEXT[disposition]
             event["timeline"].append({**event["timeline"][-1], "text": text, "detail": detail})
             event["description"] = f"{text}: {detail}"
         return 200, event
 
-    async def again(self, id: str) -> tuple[int, Json]:
+    async def retry(self, id: str) -> tuple[int, Json]:
         """Retry an event's unfinished handlers and effects now.
 
         Returns the HTTP status and the event's updated JSON.
         """
-        first = await self._first(id)
-        if first is None:
+        original = await self._load_event(id)
+        if original is None:
             return 404, {"title": "There is no such event."}
 
         def work(db: AppConnection) -> None:
-            mine = [first.receipt_id, *_caused(db.conn, [first.receipt_id])]
-            unfinished = select(task_rows.c.task_id).where(task_rows.c.cause_id.in_(mine))
+            ids = [original.receipt_id, *_find_caused_effects(db.conn, [original.receipt_id])]
+            unfinished = select(task_rows.c.task_id).where(task_rows.c.cause_id.in_(ids))
             tasks.retry(db, db.conn.scalars(unfinished).all())
-            claims.make_due(db, mine)
+            claims.make_due(db, ids)
 
         await self._runtime.background_database.transact(work)
         self._runtime.notify()
-        return 200, await self._handled(first.receipt_id)
+        return 200, await self._wait_until_handled(original.receipt_id)
 
-    async def _handled(self, id: UUID) -> Json:
+    async def _wait_until_handled(self, id: UUID) -> Json:
         """Wait up to two seconds for an event's processing to finish, then return it as JSON."""
         (event,) = await self.read([id])
         for _ in range(HANDLED_TRIES):
             if event["state"] != "waiting":
                 break
-            await blocking.sleep(HANDLED_EACH_S)
+            await blocking.sleep(HANDLED_POLL_S)
             (event,) = await self.read([id])
         return event
 
-    async def _first(self, id: object) -> Any:
+    async def _load_event(self, id: object) -> Any:
         """Load the stored event with this row id, including its body.
 
         Return ``None`` if not found.
         """
-        if not isinstance(id, str) or (known := _uuid(id)) is None:
+        if not isinstance(id, str) or (receipt_id := _parse_uuid(id)) is None:
             return None
-        found = select(receipts)
+        query = select(receipts)
         return await self._runtime.background_database.read(
-            lambda db: db.conn.execute(found.where(receipts.c.receipt_id == known)).first()
+            lambda db: db.conn.execute(query.where(receipts.c.receipt_id == receipt_id)).first()
         )
 
     def _source_of(self, type: str) -> str:
         sources = self._intake.sources
         return next(
-            (name for name, one in sources.items() if type in one.types), next(iter(sources), "")
+            (name for name, source in sources.items() if type in source.types),
+            next(iter(sources), ""),
         )
 
-    def _event(self, row: Row[Any], progress: _EventState) -> Json:
+    def _format_event(self, row: Row[Any], progress: _EventState) -> Json:
         source = self._intake.sources.get(row.source)
         if row.disposition == "ignored":
             state = "ignored"
@@ -232,7 +233,7 @@ class Events:
             "at": moment(row.received_at),
             "state": state,
             "description": description,
-            "payload": None if source is None else _document(source, row.body),
+            "payload": None if source is None else _decode_body(source, row.body),
             "timeline": format_timeline(progress.lines, self._runtime.app_context.now_us()),
             "error": progress.failure,
         }
@@ -245,28 +246,33 @@ def _load_states(db: AppConnection, rows: Sequence[Row[Any]]) -> Mapping[UUID, _
     """
     conn = db.conn
     progress = {row.receipt_id: _EventState() for row in rows}
-    of = progress | {
-        effect: progress[receipt] for effect, receipt in _caused(conn, list(progress)).items()
+    state_by_id = progress | {
+        effect: progress[receipt]
+        for effect, receipt in _find_caused_effects(conn, list(progress)).items()
     }
-    for row in conn.execute(select(tasks.all_tasks).where(tasks.all_tasks.c.cause_id.in_(of))):
-        _handling(of[row.cause_id], row)
+    for row in conn.execute(
+        select(tasks.all_tasks).where(tasks.all_tasks.c.cause_id.in_(state_by_id))
+    ):
+        _add_task_state(state_by_id[row.cause_id], row)
     # Read after the states, so that a handler that counts as done is also in the timeline.
-    timelines = load_timelines(db, of)
+    timelines = load_timelines(db, state_by_id)
     for id, timeline in timelines.items():
-        of[id].lines += timeline.lines
+        state_by_id[id].lines += timeline.lines
     errors = {
         row.task_id: row.error
         for row in conn.execute(
-            select(attempts).where(attempts.c.task_id.in_(of)).order_by(attempts.c.attempt_no)
+            select(attempts)
+            .where(attempts.c.task_id.in_(state_by_id))
+            .order_by(attempts.c.attempt_no)
         )
     }
-    for effect in sorted(views(conn, list(of)), key=lambda effect: effect.created_at):
+    for effect in sorted(views(conn, list(state_by_id)), key=lambda effect: effect.created_at):
         id = effect.effect_id
-        _effect(of[id], effect, timelines[id].subject, errors.get(id))
+        _add_effect_state(state_by_id[id], effect, timelines[id].subject, errors.get(id))
     return progress
 
 
-def _handling(progress: _EventState, row: Row[Any]) -> None:
+def _add_task_state(progress: _EventState, row: Row[Any]) -> None:
     if row.state == "done":
         progress.handled.append(display_name(row.function))
     elif row.attempts or row.state == "parked":
@@ -275,7 +281,9 @@ def _handling(progress: _EventState, row: Row[Any]) -> None:
         progress.is_waiting = True
 
 
-def _effect(progress: _EventState, effect: EffectView, about: str, error: str | None) -> None:
+def _add_effect_state(
+    progress: _EventState, effect: EffectView, about: str, error: str | None
+) -> None:
     progress.about = progress.about or about
     if effect.state in TERMINAL:
         # Timelines hold no payloads. In development the result is useful, so it is added here.
@@ -290,12 +298,12 @@ def _effect(progress: _EventState, effect: EffectView, about: str, error: str | 
         progress.is_waiting = True
 
 
-def _caused(conn: Connection, receipt_ids: Sequence[UUID]) -> dict[UUID, UUID]:
+def _find_caused_effects(conn: Connection, receipt_ids: Sequence[UUID]) -> dict[UUID, UUID]:
     """Find the external calls (effects) that the given events caused, directly or indirectly.
 
     Return a mapping from each effect's id to the id of its event.
     """
-    found: dict[UUID, UUID] = {}
+    receipt_by_effect: dict[UUID, UUID] = {}
     causes = {str(id): id for id in receipt_ids}
     kind = "receipt"
     while causes:
@@ -304,14 +312,18 @@ def _caused(conn: Connection, receipt_ids: Sequence[UUID]) -> dict[UUID, UUID]:
                 effect_causes.c.cause_kind == kind, effect_causes.c.cause_id.in_(causes)
             )
         )
-        new = {row.effect_id: causes[row.cause_id] for row in rows if row.effect_id not in found}
-        found |= new
+        new = {
+            row.effect_id: causes[row.cause_id]
+            for row in rows
+            if row.effect_id not in receipt_by_effect
+        }
+        receipt_by_effect |= new
         causes = {str(effect): receipt for effect, receipt in new.items()}
         kind = "effect"
-    return found
+    return receipt_by_effect
 
 
-def _document(source: Source, body: StoredPayload | None) -> Any:
+def _decode_body(source: Source, body: StoredPayload | None) -> Any:
     """Decode a stored webhook body for display. Return ``None`` if there is no body."""
     if body is None:
         return None
@@ -326,11 +338,11 @@ def _document(source: Source, body: StoredPayload | None) -> Any:
 
 def _example(source: Source, type: str) -> Any:
     """Return an example payload that the developer can edit and send."""
-    about = {"id": "1", "client_reference_id": "1", "payment_intent": "pi_1"}
-    return _document(source, source.provider.sign(type, about, "evt_example")[1])
+    event_object = {"id": "1", "client_reference_id": "1", "payment_intent": "pi_1"}
+    return _decode_body(source, source.provider.sign(type, event_object, "evt_example")[1])
 
 
-def _uuid(text: str) -> UUID | None:
+def _parse_uuid(text: str) -> UUID | None:
     try:
         return UUID(text)
     except ValueError:

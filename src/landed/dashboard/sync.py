@@ -84,10 +84,10 @@ def respond(
         return user
 
     dashboard = Dashboard(intake, auth=auth, only="dashboard")
-    responding = _call_asgi(dashboard, request, bytes(body))
+    coroutine = _call_asgi(dashboard, request, bytes(body))
     if isinstance(intake.runtime.sessions, async_sessionmaker):  # a dry run calls async handlers
-        return run_coroutine(responding)
-    return intake.runtime.block_on(responding)
+        return run_coroutine(coroutine)
+    return intake.runtime.block_on(coroutine)
 
 
 async def _call_asgi(app: Dashboard, request: HttpRequest, body: bytes) -> WebhookResponse:
@@ -101,16 +101,16 @@ async def _call_asgi(app: Dashboard, request: HttpRequest, body: bytes) -> Webho
             for name, value in request.headers.items()
         ],
     }
-    sent: list[MutableMapping[str, Any]] = []
+    messages: list[MutableMapping[str, Any]] = []
 
     async def receive() -> dict[str, Any]:
         return {"type": "http.request", "body": body}
 
     async def send(message: MutableMapping[str, Any]) -> None:
-        sent.append(message)
+        messages.append(message)
 
     await app(scope, receive, send)
-    start, *parts = sent
+    start, *parts = messages
     headers = {name.decode(): value.decode() for name, value in start["headers"]}
     del headers["content-length"]  # the framework sets it
     return WebhookResponse(start["status"], headers, b"".join(part["body"] for part in parts))

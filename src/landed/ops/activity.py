@@ -87,7 +87,7 @@ STATES: Final[Mapping[str, tuple[str, ...]]] = {
 """The states of items, by the filter that selects them."""
 
 
-class _Source(NamedTuple):
+class _ListedTable(NamedTuple):
     """A table that is listed, and the states of its items by stored state."""
 
     table: Table
@@ -96,11 +96,11 @@ class _Source(NamedTuple):
     finished: Mapping[str, str]
 
 
-_TASKS: Final = _Source(tasks, tasks.c.task_id, {"queued": "waiting", "parked": "failed"}, {})
-_FINISHED_TASKS: Final = _Source(
+_TASKS: Final = _ListedTable(tasks, tasks.c.task_id, {"queued": "waiting", "parked": "failed"}, {})
+_FINISHED_TASKS: Final = _ListedTable(
     finished_tasks, finished_tasks.c.task_id, {}, {"done": "succeeded", "cancelled": "cancelled"}
 )
-_EFFECTS: Final = _Source(
+_EFFECTS: Final = _ListedTable(
     effects,
     effects.c.effect_id,
     unfinished={
@@ -121,15 +121,15 @@ _EFFECTS: Final = _Source(
 _UNHANDLED: Final = {"ignored": "ignored", "quarantined": "quarantined", "rejected": "cancelled"}
 
 
-class Position(NamedTuple):
+class ItemPosition(NamedTuple):
     """An item's place in the list: when it finished, or else when it was created."""
 
     at_us: int
     id: UUID
 
 
-def _created(id: UUID) -> Position:
-    return Position((id.int >> 80) * 1_000, id)  # a version 7 UUID starts with its milliseconds
+def _position_at_creation(id: UUID) -> ItemPosition:
+    return ItemPosition((id.int >> 80) * 1_000, id)  # a version 7 UUID starts with its milliseconds
 
 
 def _first_id(at_us: int) -> UUID:
@@ -150,7 +150,7 @@ class Filter:
     key: str | None = None
     """A key, a subject such as ``order/77``, a provider's event id, or any of Landed's ids."""
     since_us: int = 0
-    before: Position = Position(TIME_MAX_US, UUID(int=0))  # noqa: RUF009  # immutable
+    before: ItemPosition = ItemPosition(TIME_MAX_US, UUID(int=0))  # noqa: RUF009  # immutable
     """The end of the period, or the last item of the previous page. It is excluded."""
 
     def has_state(self, state: str) -> bool:
@@ -187,7 +187,7 @@ class Filter:
 class Item:
     """One row of the list. It has no payload, and no error message, which could quote one."""
 
-    position: Position
+    position: ItemPosition
     kind: str
     state: str
     function: str | None
@@ -225,15 +225,19 @@ class Activity:
         self._conn = db.conn
         self.now_us: int = db.conn.execute(select(db.now)).scalar_one()
 
-    def page(self, filter: Filter) -> tuple[list[Item], Position | None]:
+    def page(self, filter: Filter) -> tuple[list[Item], ItemPosition | None]:
         """Return up to ``PAGE_SIZE`` items, newest first, and the next page's ``before`` if any."""
         if filter.key is None:
-            positions = sorted(self._positions(filter), reverse=True)[: PAGE_SIZE + 1]
+            positions = sorted(self._find_positions(filter), reverse=True)[: PAGE_SIZE + 1]
             # An item may have changed since its position was read, so the filter is applied again.
-            loaded = _newest_first(self.load([one.id for one in positions[:PAGE_SIZE]]))
-            items = [item for item in loaded if filter.has(item)]
+            page_items = _newest_first(
+                self.load([position.id for position in positions[:PAGE_SIZE]])
+            )
+            items = [item for item in page_items if filter.has(item)]
         else:
-            matches = _newest_first(self.with_handlers(self._named(filter.key, filter.tenant)))
+            matches = _newest_first(
+                self.with_handlers(self._find_by_key(filter.key, filter.tenant))
+            )
             items = [item for item in matches if filter.has(item)]
             positions = [item.position for item in items]
         return items[:PAGE_SIZE], positions[PAGE_SIZE - 1] if len(positions) > PAGE_SIZE else None
@@ -244,9 +248,9 @@ class Activity:
         positions = [
             position
             for source in (_TASKS, _FINISHED_TASKS)
-            for position in self._newest(source, jobs, Filter(), each=1, limit=None)
+            for position in self._find_newest(source, jobs, Filter(), per_group=1, limit=None)
         ]
-        items = _newest_first(self.load([one.id for one in positions]))
+        items = _newest_first(self.load([position.id for position in positions]))
         return {item.function: item for item in reversed(items)}
 
     def counts(self) -> dict[str, int]:
@@ -257,11 +261,11 @@ class Activity:
             return select(func.count()).select_from(rows.subquery()).scalar_subquery()
 
         def count_effects(state: str) -> Any:
-            names = [one.name for one in self.functions if one.stored_kind == EFFECT]
+            names = [function.name for function in self.functions if function.stored_kind == EFFECT]
             is_unfinished = effects.c.state == state, effects.c.finished_at.is_(None)
             return count(effects, effects.c.function.in_(names), *is_unfinished)
 
-        names = {one.name for one in self.functions}
+        names = {function.name for function in self.functions}
         is_listed = tasks.c.kind.in_(_KIND_OF_TASK), tasks.c.function.in_(names)
         is_running = tasks.c.task_id.in_(self._running)
         is_waiting = (*is_listed, tasks.c.state == "queued", tasks.c.last_error.is_(None))
@@ -279,15 +283,15 @@ class Activity:
     @cached_property
     def functions(self) -> list[Function]:
         """The functions that have stored items, including those of earlier releases."""
-        found = {
+        functions = {
             Function(_KIND_OF_TASK[kind], name, kind)
             for query in _TASK_FUNCTIONS
             for kind, name in self._conn.execute(query)
             if kind in _KIND_OF_TASK
         }
         names = self._conn.scalars(select(_distinct(effects.c.function)))
-        found |= {Function("effect", name, EFFECT) for name in names}
-        return sorted(found, key=lambda one: (KINDS.index(one.kind), *one[1:]))
+        functions |= {Function("effect", name, EFFECT) for name in names}
+        return sorted(functions, key=lambda function: (KINDS.index(function.kind), *function[1:]))
 
     # --- Finding the ids of a page
 
@@ -304,28 +308,34 @@ class Activity:
         )
         return set(self._conn.scalars(query.limit(COUNT_MAX))) if names else set()
 
-    def _positions(self, filter: Filter) -> Iterator[Position]:
-        chosen = [one for one in self.functions if filter.has_function(one.kind, one.name)]
-        yield from self._newest(_EFFECTS, [f for f in chosen if f.stored_kind == EFFECT], filter)
-        chosen = [one for one in chosen if one.stored_kind != EFFECT]
+    def _find_positions(self, filter: Filter) -> Iterator[ItemPosition]:
+        functions = [
+            function
+            for function in self.functions
+            if filter.has_function(function.kind, function.name)
+        ]
+        yield from self._find_newest(
+            _EFFECTS, [function for function in functions if function.stored_kind == EFFECT], filter
+        )
+        functions = [function for function in functions if function.stored_kind != EFFECT]
         if filter.state in ("running", "retrying"):
-            yield from self._few_tasks(chosen, filter)
+            yield from self._running_or_retrying_tasks(functions, filter)
         else:
-            yield from self._newest(_TASKS, chosen, filter)
-            yield from self._newest(_FINISHED_TASKS, chosen, filter)
+            yield from self._find_newest(_TASKS, functions, filter)
+            yield from self._find_newest(_FINISHED_TASKS, functions, filter)
         if filter.has_function("event", None):
             yield from self._unhandled_events(filter)
 
-    def _newest(
+    def _find_newest(
         self,
-        source: _Source,
+        source: _ListedTable,
         functions: Sequence[Function],
         filter: Filter,
         *,
-        each: int = PAGE_SIZE + 1,
+        per_group: int = PAGE_SIZE + 1,
         limit: int | None = PAGE_SIZE + 1,
-    ) -> Iterator[Position]:
-        """Yield the newest unfinished and finished rows, up to ``each`` per function and state."""
+    ) -> Iterator[ItemPosition]:
+        """Yield the newest unfinished and finished rows, up to ``per_group`` per function and state."""
         row = _alias(source.table)
         id = row.c[source.id.name]
         finished_at = row.c.get("finished_at")
@@ -340,21 +350,23 @@ class Activity:
             is_unfinished &= row.c.last_error.is_(None) & id.not_in(self._running)
         names = [id.name] if finished_at is None else ["finished_at", id.name]
         for states, condition in (source.unfinished, is_unfinished), (source.finished, is_finished):
-            stored = [name for name, state in states.items() if filter.has_state(state)]
-            if not functions or not stored:
+            stored_states = [name for name, state in states.items() if filter.has_state(state)]
+            if not functions or not stored_states:
                 continue
-            groups, kind, name, state = self._groups(functions, stored)
+            groups, kind, name, state = self._groups(functions, stored_states)
             if source is _EFFECTS:
-                first = row.c.function
-                is_function = self._leads(row.c.function, name)
+                leading_column = row.c.function
+                is_function = self._equals_keeping_order(row.c.function, name)
             else:
-                first = row.c.kind
-                is_function = self._leads(first, kind) & (row.c.function == name)
+                leading_column = row.c.kind
+                is_function = self._equals_keeping_order(leading_column, kind) & (
+                    row.c.function == name
+                )
             newest = (
-                select(*(row.c[one] for one in names))
+                select(*(row.c[column] for column in names))
                 .where(is_function, row.c.state == state, condition, filter.of_tenant(row.c.tenant))
-                .order_by(first.desc(), *(row.c[one].desc() for one in names))
-                .limit(each)
+                .order_by(leading_column.desc(), *(row.c[column].desc() for column in names))
+                .limit(per_group)
                 .correlate(groups)
             )
             if is_postgres(self._conn.dialect):
@@ -362,13 +374,13 @@ class Activity:
                 merged: Any = select(lateral).select_from(groups.join(lateral, true()))
             else:  # SQLite has no LATERAL
                 is_chosen = source.id.in_(newest.with_only_columns(id))
-                merged = select(*(source.table.c[one] for one in names))
+                merged = select(*(source.table.c[column] for column in names))
                 merged = merged.select_from(groups.join(source.table, is_chosen))
             order = [column.desc() for column in merged.selected_columns]
-            for *at_us, found in self._conn.execute(merged.order_by(*order).limit(limit)):
-                yield _position(found, *at_us)
+            for *at_us, row_id in self._conn.execute(merged.order_by(*order).limit(limit)):
+                yield _position(row_id, *at_us)
 
-    def _leads(self, column: ColumnElement[str], value: Any) -> ColumnElement[bool]:
+    def _equals_keeping_order(self, column: ColumnElement[str], value: Any) -> ColumnElement[bool]:
         """Return ``column = value`` for the first column of an ``ORDER BY``.
 
         After a plain ``=``, PostgreSQL drops the column from the order. An index on time alone then fits
@@ -378,7 +390,11 @@ class Activity:
 
     def _groups(self, functions: Sequence[Function], states: Sequence[str]) -> Sequence[Any]:
         """Return a table with a row for each function and state, then its kind, name and state."""
-        rows = [(one.stored_kind, one.name, state) for one in functions for state in states]
+        rows = [
+            (function.stored_kind, function.name, state)
+            for function in functions
+            for state in states
+        ]
         if is_postgres(self._conn.dialect):
             arrays = (cast(list(values), ARRAY(Text)) for values in zip(*rows, strict=True))
             table = func.unnest(*arrays).table_valued("kind", "name", "state").render_derived()
@@ -386,7 +402,9 @@ class Activity:
         table = func.json_each(json.dumps(rows)).table_valued("value", name="groups")
         return table, *(func.json_extract(table.c.value, f"$[{n}]") for n in range(3))
 
-    def _few_tasks(self, functions: Sequence[Function], filter: Filter) -> Iterator[Position]:
+    def _running_or_retrying_tasks(
+        self, functions: Sequence[Function], filter: Filter
+    ) -> Iterator[ItemPosition]:
         """Yield running or retrying tasks, without reading the backlog that they are part of."""
         is_running = tasks.c.task_id.in_(self._running)
         is_failing = and_(text(FAILING_TASKS), ~is_running)
@@ -395,73 +413,83 @@ class Activity:
         few = rows.where(is_running if filter.state == "running" else is_failing).cte("few")
         few = few.prefix_with("MATERIALIZED")
         query = select(few.c.task_id).where(
-            tuple_(few.c.kind, few.c.function).in_([(f.stored_kind, f.name) for f in functions]),
+            tuple_(few.c.kind, few.c.function).in_(
+                [(function.stored_kind, function.name) for function in functions]
+            ),
             filter.created_within(few.c.task_id),
             filter.of_tenant(few.c.tenant),
         )
         query = query.order_by(few.c.task_id.desc()).limit(PAGE_SIZE + 1)
-        return map(_created, self._conn.scalars(query))
+        return map(_position_at_creation, self._conn.scalars(query))
 
-    def _unhandled_events(self, filter: Filter) -> Iterator[Position]:
+    def _unhandled_events(self, filter: Filter) -> Iterator[ItemPosition]:
         id, disposition = receipts.c["receipt_id", "disposition"]
-        for stored, state in _UNHANDLED.items():
+        for stored_disposition, state in _UNHANDLED.items():
             if filter.has_state(state):
                 query = select(id).where(
                     text(UNHANDLED_RECEIPTS),
-                    self._leads(disposition, stored),
+                    self._equals_keeping_order(disposition, stored_disposition),
                     filter.created_within(id),
                     filter.of_tenant(receipts.c.tenant),
                 )
                 query = query.order_by(disposition.desc(), id.desc()).limit(PAGE_SIZE + 1)
-                yield from map(_created, self._conn.scalars(query))
+                yield from map(_position_at_creation, self._conn.scalars(query))
 
-    def _named(self, key: str, tenant: str | None) -> list[UUID]:
+    def _find_by_key(self, key: str, tenant: str | None) -> list[UUID]:
         """Return the ids of the events, jobs, effects and publications with this key or id."""
         query = select(all_tasks.c.task_id).where(
             all_tasks.c.kind.in_(["job", "message"]),
-            all_tasks.c.function.in_({one.name for one in self.functions}),
+            all_tasks.c.function.in_({function.name for function in self.functions}),
             all_tasks.c.key.in_([key, scoped(key, tenant)]),
         )
-        found = list(self._conn.scalars(query))
+        ids = list(self._conn.scalars(query))
         for name in {key, format_subject(key, tenant)}:
-            found += subjects_named(self._conn, name, limit=_MATCHES_MAX)
-        return found
+            ids += subjects_named(self._conn, name, limit=_MATCHES_MAX)
+        return ids
 
     # --- Loading items
 
     def with_handlers(self, ids: Collection[UUID]) -> list[Item]:
         """Return the items with these ids, and the tasks that they caused."""
-        caused = (
+        caused_tasks = (
             select(all_tasks.c.task_id).where(all_tasks.c.cause_id.in_(ids)).limit(_MATCHES_MAX)
         )
-        return self.load([*ids, *self._conn.scalars(caused)])
+        return self.load([*ids, *self._conn.scalars(caused_tasks)])
 
     def load(self, ids: Collection[UUID]) -> list[Item]:
         """Return the items with these ids, in no particular order. Unknown ids are left out."""
         if not ids:
             return []
         ids = set(ids)  # the planner counts duplicates, and may then prefer a scan
-        task_rows = self._rows(all_tasks.c.task_id, ids, _TASK_COLUMNS)
-        wanted = {*ids, *(row.cause_id for row in task_rows.values() if row.cause_id)}
-        effect_rows = {one.effect_id: one for one in views(self._conn, list(wanted))}
-        event_rows = self._rows(receipts.c.receipt_id, wanted, _EVENT_COLUMNS)
-        queued = self._rows(tasks.c.task_id, ids, "ready_at lease_until run_lock claims")
-        reported = select(incidents.c.subject_id).where(
+        task_rows = self._load_rows(all_tasks.c.task_id, ids, _TASK_COLUMNS)
+        ids_with_causes = {*ids, *(row.cause_id for row in task_rows.values() if row.cause_id)}
+        effect_rows = {
+            effect.effect_id: effect for effect in views(self._conn, list(ids_with_causes))
+        }
+        event_rows = self._load_rows(receipts.c.receipt_id, ids_with_causes, _EVENT_COLUMNS)
+        queue_entries = self._load_rows(
+            tasks.c.task_id, ids, "ready_at lease_until run_lock claims"
+        )
+        incident_subjects = select(incidents.c.subject_id).where(
             IS_OPEN, incidents.c.subject_id.in_([str(id) for id in effect_rows])
         )
-        with_incident = set(map(UUID, self._conn.scalars(reported)))
+        with_incident = set(map(UUID, self._conn.scalars(incident_subjects)))
         items = []
         for id in ids:
             if (row := task_rows.get(id)) and row.kind in _KIND_OF_TASK:
                 cause = event_rows.get(row.cause_id) or effect_rows.get(row.cause_id)
-                items.append(self._task(row, cause, queued.get(id)))
+                items.append(self._task_item(row, cause, queue_entries.get(id)))
             elif effect := effect_rows.get(id):
-                items.append(self._effect(effect, queued.get(id), has_incident=id in with_incident))
+                items.append(
+                    self._effect_item(
+                        effect, queue_entries.get(id), has_incident=id in with_incident
+                    )
+                )
             elif (row := event_rows.get(id)) and row.disposition in _UNHANDLED:
                 items.append(_unhandled_event(row))
         return items
 
-    def _rows(
+    def _load_rows(
         self, id: ColumnElement[Any], ids: Collection[UUID], columns: str
     ) -> dict[UUID, Row[Any]]:
         query = select(id, *(id.table.c[name] for name in columns.split())).where(id.in_(ids))
@@ -475,7 +503,7 @@ class Activity:
     def _restores(self) -> Sequence[lineage.Restore]:
         return lineage.read_restores(self._conn)
 
-    def _task(self, row: Row[Any], cause: Any, entry: Row[Any] | None) -> Item:
+    def _task_item(self, row: Row[Any], cause: Any, entry: Row[Any] | None) -> Item:
         state = {**_TASKS.unfinished, **_FINISHED_TASKS.finished}[row.state]
         is_held = entry is not None and (
             entry.run_lock is not None or (entry.lease_until or 0) > self.now_us
@@ -500,7 +528,9 @@ class Activity:
         actions = _ACTIONS.get(state, ())
         position = _position(row.task_id, row.finished_at)
         is_unsent = (row.kind, state) == ("message", "waiting") and entry and not entry.claims
-        is_suspect = bool(is_unsent) and any(position.at_us < one.at for one in self._restores)
+        is_suspect = bool(is_unsent) and any(
+            position.at_us < restore.at for restore in self._restores
+        )
         if row.kind == "message" and (is_suspect or not is_unsent):
             actions = tuple(action for action in actions if action != "cancel")
         return Item(
@@ -513,17 +543,17 @@ class Activity:
             tenant=row.tenant,
             # The stored number counts the failed attempts that were followed by a retry.
             attempts=row.attempts + (state in ("running", "succeeded", "failed")),
-            due_us=_due(state, entry),
+            due_us=_due_time(state, entry),
             actions=actions,
             is_suspect=is_suspect,
         )
 
-    def _effect(self, row: EffectView, entry: Row[Any] | None, *, has_incident: bool) -> Item:
+    def _effect_item(self, row: EffectView, entry: Row[Any] | None, *, has_incident: bool) -> Item:
         state = {**_EFFECTS.unfinished, **_EFFECTS.finished}[row.state]
         if state == "cancelled" and row.reason == EffectReason.GIVEN_UP.value:
             state = "given_up"
         # An unknown outcome is decided only in its incident, which asks for evidence and an approver.
-        offered = actions_of(row, self.now_us) if row.state not in UNRESOLVED else ()
+        allowed_actions = actions_of(row, self.now_us) if row.state not in UNRESOLVED else ()
         verbs = {"retry": "retry", "discard": "cancel"}
         if row.state is EffectState.REJECTED:
             verbs = {"retry": "retry"} if has_incident else {}
@@ -539,8 +569,8 @@ class Activity:
             detail=row.api,
             tenant=row.tenant,
             attempts=row.attempt_no,
-            due_us=_due(state, entry),
-            actions=tuple(verbs[action] for action in offered if action in verbs),
+            due_us=_due_time(state, entry),
+            actions=tuple(verbs[action] for action in allowed_actions if action in verbs),
             is_suspect=is_suspect,
             is_stopped=is_stopped(row, self.now_us),
             is_contradicted=row.is_contradicted and state != "succeeded",
@@ -569,7 +599,7 @@ _ACTIONS: Final[Mapping[str, tuple[str, ...]]] = {
 
 def _unhandled_event(row: Row[Any]) -> Item:
     return Item(
-        position=_created(row.receipt_id),
+        position=_position_at_creation(row.receipt_id),
         kind="event",
         state=_UNHANDLED[row.disposition],
         function=None,
@@ -579,11 +609,11 @@ def _unhandled_event(row: Row[Any]) -> Item:
     )
 
 
-def _position(id: UUID, finished_us: int | None = None) -> Position:
-    return _created(id) if finished_us is None else Position(finished_us, id)
+def _position(id: UUID, finished_us: int | None = None) -> ItemPosition:
+    return _position_at_creation(id) if finished_us is None else ItemPosition(finished_us, id)
 
 
-def _due(state: str, entry: Row[Any] | None) -> int | None:
+def _due_time(state: str, entry: Row[Any] | None) -> int | None:
     return entry.ready_at if entry is not None and state in ("waiting", "retrying") else None
 
 

@@ -44,8 +44,8 @@ class FindHistory(Protocol):
 
 def record_reveal(db: AppConnection, action: Action, history: History) -> None:
     """Record in the audit log that an operator sees an aggregate's payloads. Commit before showing them."""
-    own = Action(
+    reveal_action = Action(
         action_id=uuid5(action.action_id, str(history.id)), actor=action.actor, reason=action.reason
     )
     details = {"events": len(history.events)}
-    perform(db, own, REVEAL, f"{AGGREGATE}/{history.id}", lambda: ({}, details))
+    perform(db, reveal_action, REVEAL, f"{AGGREGATE}/{history.id}", lambda: ({}, details))

@@ -18,7 +18,7 @@ from landed._internal.keys import StoredPayload, get_encryption_keys, readable
 from landed._internal.task_errors import ActionRejectedError, RetryTransactionError
 from landed.db.connection import AppConnection, insert_into
 from landed.db.tables import audit_log, effects, receipts
-from landed.inbox import quarantine as quarantined_events
+from landed.inbox import quarantine
 from landed.inbox.classification import SourceConfig
 from landed.inbox.receipts import Routes
 from landed.worker.store.tasks import all_tasks
@@ -75,9 +75,11 @@ def perform(
     """
     if not action.reason.strip() or not action.actor.strip():
         raise ActionRejectedError("An action needs an actor and a reason for the audit log.")
-    known = find_same(db.conn, action.action_id, verb, subject)
-    if known is not None:
-        return ActionResult(details_of(known["before"]), details_of(known["after"]), is_repeat=True)
+    record = find_same(db.conn, action.action_id, verb, subject)
+    if record is not None:
+        return ActionResult(
+            details_of(record["before"]), details_of(record["after"]), is_repeat=True
+        )
     try:
         before, after = work()
     except ActionRejectedError:
@@ -85,7 +87,7 @@ def perform(
             # A concurrent duplicate has committed. The retry returns its result.
             raise _concurrent_error(action) from None
         raise
-    written = db.conn.execute(
+    inserted_row = db.conn.execute(
         insert_into(db.conn, audit_log)
         .values(
             action_id=action.action_id,
@@ -100,7 +102,7 @@ def perform(
         .on_conflict_do_nothing()
         .returning(audit_log.c.action_id)
     ).first()
-    if written is None:
+    if inserted_row is None:
         raise _concurrent_error(action)
     return ActionResult(before, after)
 
@@ -129,13 +131,13 @@ def find_same(conn: Connection, action_id: UUID, verb: str, subject: str) -> Row
         ActionRejectedError: ``action_id`` was already used with a different ``verb`` or
             ``subject``.
     """
-    known = find(conn, action_id)
-    if known is not None and (known["action"], known["subject"]) != (verb, subject):
+    record = find(conn, action_id)
+    if record is not None and (record["action"], record["subject"]) != (verb, subject):
         raise ActionRejectedError(
-            f"Action id {action_id} was already used for {known['action']} on "
-            f"{known['subject']}. Use a new id."
+            f"Action id {action_id} was already used for {record['action']} on "
+            f"{record['subject']}. Use a new id."
         )
-    return known
+    return record
 
 
 def release_quarantine(
@@ -152,7 +154,7 @@ def release_quarantine(
     """
 
     def work() -> tuple[Details, Details]:
-        released = quarantined_events.release(
+        released = quarantine.release(
             db,
             receipt_id,
             by=action.actor,
@@ -175,7 +177,7 @@ def reject_quarantine(db: AppConnection, action: Action, receipt_id: UUID) -> Ac
     """
 
     def work() -> tuple[Details, Details]:
-        quarantined_events.reject(db, receipt_id, by=action.actor, why=action.reason)
+        quarantine.reject(db, receipt_id, by=action.actor, why=action.reason)
         return {"decision": "open"}, {"decision": "rejected"}
 
     return perform(db, action, "quarantine.reject", f"receipt/{receipt_id}", work)
@@ -208,22 +210,22 @@ def reveal(db: AppConnection, action: Action, kind: str, id: UUID) -> list[bytes
     Raises:
         PayloadUnreadableError: An encryption key is missing.
     """
-    found: list[bytes] = []
+    payloads: list[bytes] = []
 
     def work() -> tuple[Details, Details]:
         for column, content in _CONTENTS[kind]:
             stored: StoredPayload | None = db.conn.execute(
                 select(content).where(column == id)
             ).scalar()
-            if (read := readable(stored)) is not None:
-                found.append(read)
-        return {}, {"bytes": sum(map(len, found))}
+            if (payload := readable(stored)) is not None:
+                payloads.append(payload)
+        return {}, {"bytes": sum(map(len, payloads))}
 
-    own = Action(
+    reveal_action = Action(
         action_id=uuid5(action.action_id, str(id)), actor=action.actor, reason=action.reason
     )
-    perform(db, own, REVEAL, f"{kind}/{id}", work)
-    return found
+    perform(db, reveal_action, REVEAL, f"{kind}/{id}", work)
+    return payloads
 
 
 def audit_timelines(db: AppConnection, action: Action, timelines: Mapping[UUID, str]) -> None:
@@ -235,9 +237,9 @@ def audit_timelines(db: AppConnection, action: Action, timelines: Mapping[UUID, 
     if get_encryption_keys().newest is None:
         return
     for id, kind in timelines.items():
-        own = uuid5(action.action_id, f"timeline/{id}")
-        one = Action(action_id=own, actor=action.actor, reason=action.reason)
-        perform(db, one, TIMELINE, f"{kind}/{id}", lambda: ({}, {}))
+        action_id = uuid5(action.action_id, f"timeline/{id}")
+        view_action = Action(action_id=action_id, actor=action.actor, reason=action.reason)
+        perform(db, view_action, TIMELINE, f"{kind}/{id}", lambda: ({}, {}))
 
 
 def list_payload_access(

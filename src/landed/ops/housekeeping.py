@@ -51,15 +51,15 @@ class Housekeeper(ConditionalLoop):
         self.interval_s = worker_context.worker_settings.gauge_every_s
         self._policy = policy_of(worker_context.registry)
         handlers = worker_context.registry.all_handlers()
-        self._functions = {(HANDLE_QUEUE, name) for one in handlers for name in one.names}
+        self._functions = {(HANDLE_QUEUE, name) for handler in handlers for name in handler.names}
         self._functions |= {
             (queue_of("message", name), name) for name in worker_context.registry.destinations
         }
         self._erased_ms: float | None = None
-        self._position = retention.Position()
+        self._position = retention.SweepPosition()
         self._shares_one_writer = not worker_context.database.is_postgres
         self._gauged_ms: float | None = None
-        self._page: UUID | None = None
+        self._last_checked_id: UUID | None = None
 
     def condition(self, parts: StatementParts) -> ColumnElement[bool]:
         """Return a SQL condition that is true if an effect is past its deadline."""
@@ -74,7 +74,7 @@ class Housekeeper(ConditionalLoop):
             changed += await self._worker_context.database.transact(self._report_unclaimed)
             forget = partial(forget_removed_schedules, registry=self._worker_context.registry)
             await self._worker_context.database.transact(forget)
-            await self._gauge()
+            await self._report_gauges()
             changed += await unknown_requests.sweep(self._worker_context.database)
         if self._is_due(self._erased_ms, self._worker_context.worker_settings.erase_every_s):
             with (
@@ -99,11 +99,11 @@ class Housekeeper(ConditionalLoop):
         expired = 0
         for effect_id in ids:
             expired += await worker_context.database.transact(
-                partial(self._expired, effect_id=effect_id)
+                partial(self._expire_effect, effect_id=effect_id)
             )
         return expired
 
-    def _expired(self, db: AppConnection, *, effect_id: UUID) -> bool:
+    def _expire_effect(self, db: AppConnection, *, effect_id: UUID) -> bool:
         worker_context = self._worker_context
         effect = view(db.conn, effect_id)
         contract = (
@@ -125,9 +125,11 @@ class Housekeeper(ConditionalLoop):
         """
         worker_context = self._worker_context
         ids = await worker_context.database.read(
-            lambda db: state_changes.find_unresolved(db.conn, limit=BATCH, after=self._page)
+            lambda db: state_changes.find_unresolved(
+                db.conn, limit=BATCH, after=self._last_checked_id
+            )
         )
-        self._page = ids[-1] if len(ids) == BATCH else None
+        self._last_checked_id = ids[-1] if len(ids) == BATCH else None
         if not ids:
             return 0
 
@@ -143,8 +145,8 @@ class Housekeeper(ConditionalLoop):
         contract = bound_contract(db.conn, worker_context.registry, effect)
         if contract is None or effect.state not in (EffectState.UNKNOWN, EffectState.ACCEPTED):
             return False
-        is_over = state_changes.is_key_expired(effect, contract, now_us=now_us)
-        if is_over and state_changes.report_expired_key(db, effect, contract):
+        is_key_expired = state_changes.is_key_expired(effect, contract, now_us=now_us)
+        if is_key_expired and state_changes.report_expired_key(db, effect, contract):
             return True
         since_us = effect.key_known_since or effect.created_at
         if now_us - since_us < int(to_seconds(contract.retry_window) * 1_000_000):
@@ -174,7 +176,7 @@ class Housekeeper(ConditionalLoop):
             if self._shares_one_writer and position and position.stage == self._position.stage:
                 # SQLite's lock is not fair, so consecutive batches would lock out other processes.
                 await asyncio.sleep((self._now_ms() - started_ms) / 1000)
-            self._position = position or retention.Position()
+            self._position = position or retention.SweepPosition()
             if position is None:
                 self._erased_ms = self._now_ms()
                 return 0
@@ -183,7 +185,7 @@ class Housekeeper(ConditionalLoop):
 
     # --- Gauges
 
-    async def _gauge(self) -> None:
+    async def _report_gauges(self) -> None:
         worker_context = self._worker_context
 
         def _work(db: AppConnection) -> tuple[list[state_changes.UnresolvedAge], int]:
@@ -195,9 +197,9 @@ class Housekeeper(ConditionalLoop):
 
         ages, alert_us = await worker_context.database.transact(_work)
         worker_context.on_event("landed.alert.age.max", {"seconds": alert_us / 1_000_000})
-        found = {age.api: age for age in ages}
-        for api in sorted({*effects_of(worker_context.registry).apis, *found}):
-            age = found.get(api)
+        ages_by_api = {age.api: age for age in ages}
+        for api in sorted({*effects_of(worker_context.registry).apis, *ages_by_api}):
+            age = ages_by_api.get(api)
             worker_context.on_event(
                 "landed.unknown.age.max",
                 {

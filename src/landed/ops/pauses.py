@@ -17,7 +17,7 @@ from landed.worker.store import incidents, pauses
 from landed.worker.store.pauses import KINDS, Pause, parse_scope, scope_of
 
 
-class Target(NamedTuple):
+class PauseTarget(NamedTuple):
     """A function, an API, a source or an outbox that an operator can pause."""
 
     kind: str
@@ -28,31 +28,39 @@ class Target(NamedTuple):
     """The scope of a function's API or source."""
 
 
-def _declared(registry: Registry) -> Iterator[Target]:
+def _registered_targets(registry: Registry) -> Iterator[PauseTarget]:
     for handler in registry.all_handlers():
         names = handler.function_names
         source = handler.source
         parent = source and scope_of("source", source)
         scopes = tuple(scope_of("function", name) for name in names)
-        yield Target("function", names[-1], scopes, parent)
+        yield PauseTarget("function", names[-1], scopes, parent)
         if source:
-            yield Target("source", source, (scope_of("source", source),))
+            yield PauseTarget("source", source, (scope_of("source", source),))
     for api, name in effects_of(registry).definitions:
-        yield Target("function", name, (scope_of("function", name),), scope_of("api", api))
-        yield Target("api", api, (scope_of("api", api),))
+        yield PauseTarget("function", name, (scope_of("function", name),), scope_of("api", api))
+        yield PauseTarget("api", api, (scope_of("api", api),))
     for name in registry.destinations:
-        yield Target("outbox", name, (scope_of("outbox", name),))
+        yield PauseTarget("outbox", name, (scope_of("outbox", name),))
 
 
-def list_targets(conn: Connection, registry: Registry) -> list[tuple[Target, Pause | None]]:
+def list_targets(conn: Connection, registry: Registry) -> list[tuple[PauseTarget, Pause | None]]:
     """Return what this release can pause, and what another one has paused, each with its pause."""
-    current = pauses.read_pauses(conn)
-    targets = set(_declared(registry))
-    others = current.keys() - {scope for target in targets for scope in target.scopes}
-    targets |= {Target(*parse_scope(scope), (scope,)) for scope in others}
+    pauses_by_scope = pauses.read_pauses(conn)
+    targets = set(_registered_targets(registry))
+    unregistered_scopes = pauses_by_scope.keys() - {
+        scope for target in targets for scope in target.scopes
+    }
+    targets |= {PauseTarget(*parse_scope(scope), (scope,)) for scope in unregistered_scopes}
     return [
-        (target, next((current[scope] for scope in target.scopes if scope in current), None))
-        for target in sorted(targets, key=lambda one: (KINDS.index(one.kind), one.name))
+        (
+            target,
+            next(
+                (pauses_by_scope[scope] for scope in target.scopes if scope in pauses_by_scope),
+                None,
+            ),
+        )
+        for target in sorted(targets, key=lambda target: (KINDS.index(target.kind), target.name))
     ]
 
 
@@ -66,7 +74,7 @@ def pause(
     """
 
     def work() -> tuple[Details, Details]:
-        target, _ = _find(db.conn, registry, kind, name)
+        target, _ = _find_target(db.conn, registry, kind, name)
         if not pauses.pause(db, target.scopes[0], by=action.actor, why=action.reason):
             raise ActionRejectedError(f"The {kind} {name} is already paused.")
         return {"is_paused": False}, {"is_paused": True}
@@ -79,7 +87,7 @@ def find_held_up(registry: Registry, kind: str, name: str) -> list[str]:
     scope = scope_of(kind, name)
     held_up: set[str] = set()
     for source in sources_of(registry).values():
-        ordered = [
+        ordered_handlers = [
             handler
             for handler in registry.all_handlers()
             if handler.source == source.name
@@ -87,9 +95,9 @@ def find_held_up(registry: Registry, kind: str, name: str) -> list[str]:
                 source.order_by or (source.object_id and handler.name not in source.batch_handlers)
             )
         ]
-        running = [handler for handler in ordered if scope not in handler.scopes]
-        if len(running) < len(ordered):
-            held_up.update(handler.function_names[-1] for handler in running)
+        unpaused_handlers = [handler for handler in ordered_handlers if scope not in handler.scopes]
+        if len(unpaused_handlers) < len(ordered_handlers):
+            held_up.update(handler.function_names[-1] for handler in unpaused_handlers)
     return sorted(held_up)
 
 
@@ -103,26 +111,26 @@ def resume(
     """
 
     def work() -> tuple[Details, Details]:
-        target, found = _find(db.conn, registry, kind, name)
-        resumed = [scope for scope in target.scopes if pauses.resume(db.conn, scope)]
-        if found is None or not resumed:
+        target, current_pause = _find_target(db.conn, registry, kind, name)
+        resumed_scopes = [scope for scope in target.scopes if pauses.resume(db.conn, scope)]
+        if current_pause is None or not resumed_scopes:
             raise ActionRejectedError(f"The {kind} {name} is not paused.")
-        for scope in resumed:  # an outbox that has paused itself has an incident
+        for scope in resumed_scopes:  # an outbox that has paused itself has an incident
             incidents.close_subject(db, subject_id=scope, by=action.actor, note=action.reason)
-        return {"is_paused": True, "paused_because": found.reason}, {"is_paused": False}
+        return {"is_paused": True, "paused_because": current_pause.reason}, {"is_paused": False}
 
     return perform(db, action, "queue.resume", f"{kind}/{name}", work)
 
 
-def _find(
+def _find_target(
     conn: Connection, registry: Registry, kind: str, name: str
-) -> tuple[Target, Pause | None]:
-    of_kind = [one for one in list_targets(conn, registry) if one[0].kind == kind]
-    for target, found in of_kind:
+) -> tuple[PauseTarget, Pause | None]:
+    of_kind = [entry for entry in list_targets(conn, registry) if entry[0].kind == kind]
+    for target, current_pause in of_kind:
         if scope_of(kind, name) in target.scopes:
-            return target, found
-    for target, found in of_kind:
+            return target, current_pause
+    for target, current_pause in of_kind:
         if kind == "function" and name in registry.names.get(target.name, ()):
-            return target, found
+            return target, current_pause
     names = ", ".join(target.name for target, _ in of_kind) or "none"
     raise ActionRejectedError(f"There is no {kind} named {name!r}. Known names: {names}.")

@@ -81,11 +81,13 @@ def release_of(runtime: Runtime, registry: Registry) -> Release:
         release[f"source {name}"] = Declaration(
             "source", key=source.id_template, module=source.module
         )
-    topics = {one.function: one.topic for one in registry.subscriptions}
+    topics = {subscription.function: subscription.topic for subscription in registry.subscriptions}
     for handler in (*registry.handlers.values(), *registry.done_handlers.values()):
         for name in (*handler.aliases, handler.name):
             release[f"handler {name}"] = Declaration(topics.get(name, ""), module=handler.module)
-    definitions = {one.name: one for one in effects_of(registry).definitions.values()}
+    definitions = {
+        definition.name: definition for definition in effects_of(registry).definitions.values()
+    }
     for name, arguments in registry.arguments.items():
         kind = "job" if (effect := definitions.get(name)) is None else "effect"
         release[f"{kind} {name}"] = Declaration(
@@ -116,15 +118,15 @@ def record_release(runtime: Runtime, db: AppConnection, registry: Registry) -> N
     reject_unsafe_release(runtime, db, registry)
     if runtime.is_dev:  # no other release runs at the same time
         subscriptions.remove(conn)
-    previous = _previous(conn)
-    known = {name: old for name, old in previous.items() if _is_unimported(old.module)} | {
+    previous = _read_previous_release(conn)
+    declarations = {name: old for name, old in previous.items() if _is_unimported(old.module)} | {
         **release
     }
-    if gone := sorted(previous.keys() - known.keys()):
-        _LOG.warning("This release does not have %s.", ", ".join(gone))
-    key_values.write(conn, _PREVIOUS, _encode(known))
-    if key_values.read(conn, _started(release)) is None:
-        key_values.write(conn, _started(release), "")
+    if removed_names := sorted(previous.keys() - declarations.keys()):
+        _LOG.warning("This release does not have %s.", ", ".join(removed_names))
+    key_values.write(conn, _PREVIOUS, _encode(declarations))
+    if key_values.read(conn, _started_entry_name(release)) is None:
+        key_values.write(conn, _started_entry_name(release), "")
         # Otherwise a confirmation that was never used would apply to a much later release.
         for name, declaration in release.items():
             is_same = meta.c.name == _RETIRED + name, meta.c.value == _encode(declaration)
@@ -149,8 +151,8 @@ def check_release(conn: Connection, runtime: Runtime, registry: Registry) -> lis
     A release that has started before has no problems, because a restart or a rollback must work.
     """
     release = release_of(runtime, registry)
-    previous = _previous(conn)
-    if key_values.read(conn, _started(release)) is not None:
+    previous = _read_previous_release(conn)
+    if key_values.read(conn, _started_entry_name(release)) is not None:
         return []
     problems = []
     for name, old in sorted(previous.items()):
@@ -159,7 +161,11 @@ def check_release(conn: Connection, runtime: Runtime, registry: Registry) -> lis
         elif _is_unimported(old.module):
             continue
         else:
-            added = [n for n, new in release.items() if new.role == old.role and n not in previous]
+            added = [
+                new_name
+                for new_name, new in release.items()
+                if new.role == old.role and new_name not in previous
+            ]
             problem = _check_removal(conn, name, added if old.role else [])
             problem = problem or _check_pause(conn, registry, name)
         if problem and key_values.read(conn, _RETIRED + name) != _encode(old):
@@ -184,11 +190,11 @@ def _is_unimported(module: str) -> bool:
 
 
 def _check_removal(conn: Connection, name: str, added: Collection[str]) -> str | None:
-    kind, _, stored = name.partition(" ")
+    kind, _, stored_name = name.partition(" ")
     if kind in ("source", "outbox"):
-        fix = f'keep the name "{stored}"'
+        fix = f'keep the name "{stored_name}"'
     else:
-        fix = f'pass aliases=["{subscriptions.function_name(stored) if kind == "handler" else stored}"]'
+        fix = f'pass aliases=["{subscriptions.function_name(stored_name) if kind == "handler" else stored_name}"]'
     if added:
         return (
             f"The application no longer has {name}, and now has {', '.join(sorted(added))}. This "
@@ -204,16 +210,20 @@ def _check_removal(conn: Connection, name: str, added: Collection[str]) -> str |
 
 def _check_pause(conn: Connection, registry: Registry, name: str) -> str | None:
     """Reject the removal of the former name under which a handler is paused."""
-    kind, _, stored = name.partition(" ")
-    function = stored.partition("/")[0]
+    kind, _, stored_name = name.partition(" ")
+    function = stored_name.partition("/")[0]
     if kind != "handler" or scope_of("function", function) not in read_pauses(conn):
         return None
-    current = {one for handler in registry.all_handlers() for one in handler.function_names}
+    current = {
+        function_name
+        for handler in registry.all_handlers()
+        for function_name in handler.function_names
+    }
     if function in current or current.isdisjoint(subscriptions.find_other_names(conn, function)):
         return None
     return (
         f"The function {function} is paused, and this release would run it under its new name. "
-        f'Resume it, or keep aliases=["{subscriptions.function_name(stored)}"].'
+        f'Resume it, or keep aliases=["{subscriptions.function_name(stored_name)}"].'
     )
 
 
@@ -235,16 +245,18 @@ def _check_change(
         ("id" if is_source else "key", old.key, new.key, "completed work could be repeated"),
         ("order_by", old.order, new.order, "new effects could overtake earlier ones"),
     ):
-        kept = before if is_source else _with_renamed_parameters(before, now, old, new)
-        if before and now and kept != now:
+        compatible_template = (
+            before if is_source else _with_renamed_parameters(before, now, old, new)
+        )
+        if before and now and compatible_template != now:
             return (
                 f"The {option} of {name} was {before!r} and is now {now!r}, so {risk}. "
-                f'Keep it: {option}="{kept}".'
+                f'Keep it: {option}="{compatible_template}".'
             )
     if old.parameters != new.parameters:
         arguments = registry.arguments[name.partition(" ")[2]]
-        for stored in conn.scalars(_unfinished(name).limit(_CHECKED_MAX)).all():
-            if (readable := if_readable(stored)) and (mismatch := arguments.mismatch(readable)):
+        for payload in conn.scalars(_select_unfinished(name).limit(_CHECKED_MAX)).all():
+            if (readable := if_readable(payload)) and (mismatch := arguments.mismatch(readable)):
                 return f"The waiting work of {name} would never run. {mismatch}."
     return None
 
@@ -252,27 +264,35 @@ def _check_change(
 def _with_renamed_parameters(before: str, now: str, old: Declaration, new: Declaration) -> str:
     """Return the template that fills in the same values as ``before``, after parameters were renamed."""
     pairs = zip(_FIELD.findall(before), _FIELD.findall(now), strict=False)
-    renamed = {a: b for a, b in pairs if a not in new.parameters and b not in old.parameters}
+    renamed = {
+        old_field: new_field
+        for old_field, new_field in pairs
+        if old_field not in new.parameters and new_field not in old.parameters
+    }
     return _FIELD.sub(lambda field: f"{{{renamed.get(field[1], field[1])}", before)
 
 
-def _unfinished(name: str) -> Select[Any]:
+def _select_unfinished(name: str) -> Select[Any]:
     """Return a query for the stored arguments of a declaration's unfinished work."""
-    kind, _, stored = name.partition(" ")
+    kind, _, stored_name = name.partition(" ")
     if kind == "effect":
-        states = sql_literals(*(one.value for one in EffectState if one not in TERMINAL))
-        is_open = effects.c.function == stored, effects.c.state.in_(states)
+        states = sql_literals(*(state.value for state in EffectState if state not in TERMINAL))
+        is_open = effects.c.function == stored_name, effects.c.state.in_(states)
         return select(effects.c.payload).where(*is_open)
     kinds = {"outbox": ["message"], "job": ["job"]}.get(kind, ["handler", "done"])
     row = task_rows.c
-    return select(row.body).where(row.kind.in_(kinds), row.function == stored, row.key.is_not(None))
+    return select(row.body).where(
+        row.kind.in_(kinds), row.function == stored_name, row.key.is_not(None)
+    )
 
 
 def _has_unfinished(conn: Connection, name: str) -> bool:
-    return not name.startswith("source ") and bool(conn.scalar(select(_unfinished(name).exists())))
+    return not name.startswith("source ") and bool(
+        conn.scalar(select(_select_unfinished(name).exists()))
+    )
 
 
-def _previous(conn: Connection) -> Release:
+def _read_previous_release(conn: Connection) -> Release:
     stored = key_values.read(conn, _PREVIOUS) or "{}"
     return msgspec.json.decode(stored, type=dict[str, Declaration])
 
@@ -281,7 +301,7 @@ def _encode(value: Release | Declaration) -> str:
     return msgspec.json.encode(value, order="sorted").decode()
 
 
-def _started(release: Release) -> str:
+def _started_entry_name(release: Release) -> str:
     return _STARTED + hashlib.sha256(_encode(release).encode()).hexdigest()[:32]
 
 
@@ -291,26 +311,26 @@ def retire(conn: Connection, name: str) -> list[str]:
     A handler's event subscriptions are deleted too. To remove only one subscription, include its
     event type in ``name``.
     """
-    found = []
-    for known, declaration in sorted(_previous(conn).items()):
-        names = known, known.partition(" ")[2]
-        if name in (*names, *(one.partition("/")[0] for one in names)):
-            key_values.write(conn, _RETIRED + known, _encode(declaration))
-            found.append(known)
+    retired_names = []
+    for stored_name, declaration in sorted(_read_previous_release(conn).items()):
+        names = stored_name, stored_name.partition(" ")[2]
+        if name in (*names, *(alias.partition("/")[0] for alias in names)):
+            key_values.write(conn, _RETIRED + stored_name, _encode(declaration))
+            retired_names.append(stored_name)
     removed = subscriptions.remove(conn, name.removeprefix("handler "))
-    return found or removed
+    return retired_names or removed
 
 
 def find_stranded(conn: Connection, registry: Registry) -> list[str]:
     """Return the names of the functions and outboxes that have unfinished work and are not registered."""
-    known = {name for handler in registry.all_handlers() for name in handler.names}
-    known |= {"alerts", *registry.destinations, *registry.arguments}
+    registered_names = {name for handler in registry.all_handlers() for name in handler.names}
+    registered_names |= {"alerts", *registry.destinations, *registry.arguments}
     waiting = (
         select(task_rows.c.function)
         .where(tasks.IS_TASK)
         .union(select(effects.c.function).where(is_not_terminal(effects.c.state)))
     )
-    return sorted(set(conn.scalars(waiting)) - known)
+    return sorted(set(conn.scalars(waiting)) - registered_names)
 
 
 # --- Incidents for tasks that the running release cannot run
@@ -325,25 +345,27 @@ def report_unclaimed(db: AppConnection, known: Collection[tuple[str, str]], *, l
     ``known`` has the queue and name of those that it has. Returns the number of changed tasks.
     """
     unknown = [
-        (of, name)
-        for of, name in list_functions(db)
-        if (of == HANDLE_QUEUE or of.startswith("publish:")) and name and (of, name) not in known
+        (queue, name)
+        for queue, name in list_functions(db)
+        if (queue == HANDLE_QUEUE or queue.startswith("publish:"))
+        and name
+        and (queue, name) not in known
     ]
     if not unknown:
         return 0
     # Otherwise each later webhook would hold up its object for the whole grace period.
     stepped_aside = sum(
         tasks.step_all_aside(db.conn, name)
-        for of, name in unknown
-        if of == HANDLE_QUEUE and incidents.is_unrunnable(db.conn, name)
+        for queue, name in unknown
+        if queue == HANDLE_QUEUE and incidents.is_unrunnable(db.conn, name)
     )
     overdue = db.conn.execute(
         select(task_rows.c.task_id, task_rows.c.function)
         .where(
             or_(
                 *(
-                    and_(task_rows.c.queue == of, task_rows.c.function == name)
-                    for of, name in unknown
+                    and_(task_rows.c.queue == queue, task_rows.c.function == name)
+                    for queue, name in unknown
                 )
             ),
             _is_overdue_and_unreported(db, UNREADABLE),

@@ -24,18 +24,23 @@ from landed.effects.store.records import EffectView
 from landed.effects.store.restores import needs_operator, recheck, suspicion_of
 from landed.ops.audit import Action, ActionResult, Details, perform
 from landed.worker.definitions.registry import Registry
-from landed.worker.dispatch import restore_detection as restores
+from landed.worker.dispatch import restore_detection
 from landed.worker.store import incidents
 
 BATCH: Final = 200
 OUTCOMES: Final = ("retry", "lookup", "incident")
 """How an effect that is marked as unknown is expected to be resolved."""
 _REPEAT_US: Final = 3_600_000_000
-_MARKED: Final = (EffectState.PENDING, EffectState.RETRY, EffectState.SENDING, EffectState.UNKNOWN)
+_MARKABLE_STATES: Final = (
+    EffectState.PENDING,
+    EffectState.RETRY,
+    EffectState.SENDING,
+    EffectState.UNKNOWN,
+)
 """A parked effect is marked only when it is retried or cancelled, so that it is not resent by itself."""
 
 
-class Recorded(NamedTuple):
+class RestoreHistory(NamedTuple):
     """The history of restores after an operator's statement."""
 
     restores: tuple[Restore, ...]
@@ -46,7 +51,7 @@ class Recorded(NamedTuple):
 
 def confirm(
     db: AppConnection, action: Action, *, backup_us: int | None = None, suspect_us: int = 0
-) -> Recorded:
+) -> RestoreHistory:
     """Record that the database was restored, and end the pause if the restore was detected.
 
     If no worker has run since a restore was recorded within the last hour, that restore is amended.
@@ -58,17 +63,17 @@ def confirm(
             the last time that a worker ran before the backup.
         suspect_us: For how long from now every new effect is suspect.
     """
-    sighting = restores.check_for_restore(db).sighting
+    sighting = restore_detection.check_for_restore(db).sighting
 
     def work() -> tuple[Details, Details]:
-        row = restores.lock_row(db)
+        row = restore_detection.lock_row(db)
         now_us = db.now_us()
         history = list(lineage.decode_restores(row.restores))
         is_repeat = bool(history) and history[-1].at > max(row.marked_at, now_us - _REPEAT_US)
         if not row.is_paused and not is_repeat:
-            copied_until = row.marked_at + restores.COPIED_US
+            copied_until = row.marked_at + restore_detection.COPIED_US
             history.append(
-                restores.new_restore(
+                restore_detection.new_restore(
                     lost_from=row.marked_at, copied_until=copied_until, now_us=now_us
                 )
             )
@@ -76,40 +81,48 @@ def confirm(
         if backup_us is not None:
             if backup_us > last.at:
                 raise ActionRejectedError("The backup's time must be before the restore.")
-            copied_until = min(backup_us + restores.COPIED_US, last.at - 1)
+            copied_until = min(backup_us + restore_detection.COPIED_US, last.at - 1)
             last = replace(last, lost_from=backup_us, copied_until=copied_until, is_failover=False)
         if suspect_us:
             last = replace(last, suspect_until=max(last.suspect_until, now_us + suspect_us))
         history[-1] = last
         for restore in history:
             if restore.is_pending or restore is last:
-                restores.report_lost_events(db, restore)
-        _store(db, action, [replace(restore, is_pending=False) for restore in history])
+                restore_detection.report_lost_events(db, restore)
+        _store_and_close_incident(
+            db, action, [replace(restore, is_pending=False) for restore in history]
+        )
         after = {"epoch": last.epoch, "lost_from_us": last.lost_from, "lost_until_us": last.at}
         return {"is_paused": row.is_paused}, {**after, "suspect_until_us": last.suspect_until}
 
-    result = perform(db, action, "database.restore", restores.SUBJECT, work)
-    return Recorded(lineage.read_restores(db.conn), sighting, result)
+    result = perform(db, action, "database.restore", restore_detection.SUBJECT, work)
+    return RestoreHistory(lineage.read_restores(db.conn), sighting, result)
 
 
-def dismiss(db: AppConnection, action: Action) -> Recorded:
+def dismiss(db: AppConnection, action: Action) -> RestoreHistory:
     """Record that a detected change of the database lost no transaction, and end the pause."""
-    sighting = restores.check_for_restore(db).sighting
+    sighting = restore_detection.check_for_restore(db).sighting
 
     def work() -> tuple[Details, Details]:
-        row = restores.lock_row(db)
+        row = restore_detection.lock_row(db)
         if row.is_paused:
             history = lineage.decode_restores(row.restores)
-            _store(db, action, [restore for restore in history if not restore.is_pending])
+            _store_and_close_incident(
+                db, action, [restore for restore in history if not restore.is_pending]
+            )
         return {"is_paused": row.is_paused}, {"is_paused": False}
 
-    result = perform(db, action, "database.nothing_lost", restores.SUBJECT, work)
-    return Recorded(lineage.read_restores(db.conn), sighting, result)
+    result = perform(db, action, "database.nothing_lost", restore_detection.SUBJECT, work)
+    return RestoreHistory(lineage.read_restores(db.conn), sighting, result)
 
 
-def _store(db: AppConnection, action: Action, history: Sequence[Restore]) -> None:
-    restores.store_restores(db, history)
-    incidents.close_subject(db, subject_id=restores.SUBJECT, by=action.actor, note=action.reason)
+def _store_and_close_incident(
+    db: AppConnection, action: Action, history: Sequence[Restore]
+) -> None:
+    restore_detection.store_restores(db, history)
+    incidents.close_subject(
+        db, subject_id=restore_detection.SUBJECT, by=action.actor, note=action.reason
+    )
 
 
 def find_open(db: AppConnection) -> list[UUID]:
@@ -132,9 +145,9 @@ def mark(
     now_us = db.now_us()
     for effect in records.views(db.conn, effect_ids):
         suspicion = suspicion_of(effect, history)
-        if suspicion is None or effect.state not in _MARKED:
+        if suspicion is None or effect.state not in _MARKABLE_STATES:
             continue
-        contract = _adjusted(contracts[effect.contract_digest], effect, registry)
+        contract = _adjust_contract(contracts[effect.contract_digest], effect, registry)
         attempts = replace(
             effect.history,
             key_known_since_us=effect.key_known_since or suspicion.since_us,
@@ -151,7 +164,7 @@ def mark(
     return counts
 
 
-def _adjusted(contract: Contract, effect: EffectView, registry: Registry | None) -> Contract:
-    types = {} if registry is None else effects_of(registry).definitions
-    definition = types.get((effect.api, effect.function))
+def _adjust_contract(contract: Contract, effect: EffectView, registry: Registry | None) -> Contract:
+    definitions = {} if registry is None else effects_of(registry).definitions
+    definition = definitions.get((effect.api, effect.function))
     return contract if definition is None else definition.adjust(contract)

@@ -43,7 +43,7 @@ from landed.worker.store.tasks import TASK, all_tasks
 
 # --- Search by subject (``order/77``), event id, idempotency key or internal id
 
-FOUND_MAX: Final = 20
+MATCHES_MAX: Final = 20
 _PAGE: Final = 500
 _ID_COLUMNS: Final[Mapping[FromClause, ColumnElement[Any]]] = {
     receipts: receipts.c.receipt_id,
@@ -60,7 +60,7 @@ _IDS: Final = (
 
 
 def subjects_named(
-    conn: Connection, text: str, *, limit: int | None = FOUND_MAX, is_certain: bool = False
+    conn: Connection, text: str, *, limit: int | None = MATCHES_MAX, is_certain: bool = False
 ) -> list[UUID]:
     """Return the ids of the effects, events and jobs that match a search, oldest first.
 
@@ -68,30 +68,30 @@ def subjects_named(
     to include such events only if their type contains ``order``. ``acme:order/77`` searches only
     the tenant ``acme``. A tenant's job is found only in that form.
     """
-    found = set(_named(conn, text.strip(), None, limit, is_certain=is_certain))
+    ids = set(_search(conn, text.strip(), None, limit, is_certain=is_certain))
     tenant, colon, subject = text.strip().partition(":")
     if colon and tenant:
-        found.update(_named(conn, subject, tenant, limit, is_certain=is_certain))
-    return sorted(found)[:limit]
+        ids.update(_search(conn, subject, tenant, limit, is_certain=is_certain))
+    return sorted(ids)[:limit]
 
 
 def tenants_of(conn: Connection, ids: Collection[UUID]) -> dict[UUID, str | None]:
     """Return the tenant of each of these events, effects and tasks."""
-    found: dict[UUID, str | None] = {}
-    listed = list(ids)
-    for start in range(0, len(listed), _PAGE):
+    tenants: dict[UUID, str | None] = {}
+    id_list = list(ids)
+    for start in range(0, len(id_list), _PAGE):
         for table, id in _ID_COLUMNS.items():
-            query = select(id, table.c.tenant).where(id.in_(listed[start : start + _PAGE]))
-            found.update({row[0]: row[1] for row in conn.execute(query)})
-    return found
+            query = select(id, table.c.tenant).where(id.in_(id_list[start : start + _PAGE]))
+            tenants.update({row[0]: row[1] for row in conn.execute(query)})
+    return tenants
 
 
-def ids_of(conn: Connection, id: UUID, limit: int | None = FOUND_MAX) -> list[UUID]:
+def ids_of(conn: Connection, id: UUID, limit: int | None = MATCHES_MAX) -> list[UUID]:
     """Return the ids of the events, effects and tasks that have this UUID as id or idempotency key."""
-    found: list[UUID] = []
+    ids: list[UUID] = []
     for table, column in _IDS:
-        found += _where(conn, table, column, id, limit)
-    return found
+        ids += _find_ids(conn, table, column, id, limit)
+    return ids
 
 
 def subjects_of(conn: Connection, cause: str) -> list[UUID]:
@@ -100,36 +100,38 @@ def subjects_of(conn: Connection, cause: str) -> list[UUID]:
     ``cause`` is the incident's id. The list is empty if the incident affects several items or none.
     """
     query = select(incidents.c.subject_id).where(IS_OPEN, belongs_to(cause)).distinct()
-    found = [id for text in conn.execute(query.limit(2)).scalars() if (id := _uuid(text))]
-    return found if len(found) == 1 else []
+    ids = [id for text in conn.execute(query.limit(2)).scalars() if (id := _parse_uuid(text))]
+    return ids if len(ids) == 1 else []
 
 
-def _named(
+def _search(
     conn: Connection, text: str, tenant: str | None, limit: int | None, *, is_certain: bool
 ) -> Iterator[UUID]:
-    id = _uuid(text)
+    id = _parse_uuid(text)
     if id is not None and tenant is None:
         yield from ids_of(conn, id, limit)
-    yield from _where(conn, receipts, "event_id", text, limit, tenant)
-    yield from _where(conn, receipts, "subject", text, limit, tenant)
-    yield from _where(conn, effects, "effect_key", text, limit, tenant)
+    yield from _find_ids(conn, receipts, "event_id", text, limit, tenant)
+    yield from _find_ids(conn, receipts, "subject", text, limit, tenant)
+    yield from _find_ids(conn, effects, "effect_key", text, limit, tenant)
     # The part before the slash is a subject prefix ("order/77") or a function name ("charge/77").
     word, slash, key = text.partition("/")
     if slash:
         namings = subscriptions.load_namings(conn)
-        named = [name for name, naming in namings.items() if word in (naming.about, *naming.names)]
+        function_names = [
+            name for name, naming in namings.items() if word in (naming.about, *naming.names)
+        ]
         query = select(effects.c.effect_id, effects.c.function).where(
             effects.c.effect_key == key, *_in_tenant(effects, tenant)
         )
         for row in conn.execute(query.limit(limit)):
-            if row.function in (word, *named):
+            if row.function in (word, *function_names):
                 yield row.effect_id
-        done = select(all_tasks.c.task_id).where(
+        jobs = select(all_tasks.c.task_id).where(
             all_tasks.c.kind == "job",
-            all_tasks.c.function.in_(named),
+            all_tasks.c.function.in_(function_names),
             all_tasks.c.key == scoped(key, tenant),
         )
-        yield from conn.execute(done).scalars()
+        yield from conn.execute(jobs).scalars()
         # An event's subject may be only the key.
         if any(word == naming.about for naming in namings.values()):
             events = select(receipts.c.receipt_id).where(
@@ -140,7 +142,7 @@ def _named(
             yield from conn.execute(events.limit(limit)).scalars()
 
 
-def _where(
+def _find_ids(
     conn: Connection,
     table: FromClause,
     column: str,
@@ -156,7 +158,7 @@ def _in_tenant(table: FromClause, tenant: str | None) -> list[ColumnElement[bool
     return [] if tenant is None else [table.c.tenant == tenant]
 
 
-def _uuid(text: str) -> UUID | None:
+def _parse_uuid(text: str) -> UUID | None:
     try:
         return UUID(text)
     except ValueError:
@@ -167,7 +169,7 @@ def _uuid(text: str) -> UUID | None:
 
 GOOD: Final = "good"
 BAD: Final = "bad"
-_ANY: Final[Mapping[str, str]] = {}
+_NO_FILTERS: Final[Mapping[str, str]] = {}
 
 
 class TimelineEntry(NamedTuple):
@@ -217,43 +219,45 @@ class _TimelineLoader:
     def __init__(self, db: AppConnection, ids: Collection[UUID]) -> None:
         self._conn = db.conn
         self._now_us = db.now_us()
-        self._abouts = subscriptions.load_key_prefixes(db.conn)
+        self._key_prefixes = subscriptions.load_key_prefixes(db.conn)
         self._rows: dict[ColumnElement[Any], Mapping[object, list[RowMapping]]] = {}
         self._contracts: dict[bytes, Contract | None] = {}
         self._ids = set(ids)
-        self._tasks = {id: row for id in ids for row in self._of(all_tasks.c.task_id, id)}
+        self._tasks = {id: row for id in ids for row in self._rows_for(all_tasks.c.task_id, id)}
         # A handler's task is shown in the timeline of its event or effect.
-        about = {row["cause_id"] for row in self._tasks.values()} - {None}
-        self._ids |= about
-        handlings = [row for id in self._ids for row in self._of(all_tasks.c.cause_id, id)]
+        cause_ids = {row["cause_id"] for row in self._tasks.values()} - {None}
+        self._ids |= cause_ids
+        handler_tasks = [
+            row for id in self._ids for row in self._rows_for(all_tasks.c.cause_id, id)
+        ]
         self._subjects = list(self._ids)
-        self._ids |= {row["task_id"] for row in handlings}
+        self._ids |= {row["task_id"] for row in handler_tasks}
         self._effects = {effect.effect_id: effect for effect in views(db.conn, self._subjects)}
 
     def load(self) -> dict[UUID, Timeline]:
-        found = {}
+        timelines = {}
         for id in self._subjects:
-            timeline = self._one(id)
+            timeline = self._event_or_effect_timeline(id)
             if timeline is not None:
-                found[id] = timeline
+                timelines[id] = timeline
         for id, row in self._tasks.items():
-            found[id] = found.get(row["cause_id"]) or self._job(row)
-        return found
+            timelines[id] = timelines.get(row["cause_id"]) or self._job_timeline(row)
+        return timelines
 
-    def _one(self, id: UUID) -> Timeline | None:
+    def _event_or_effect_timeline(self, id: UUID) -> Timeline | None:
         if id in self._effects:
-            return self._effect(self._effects[id])
-        for receipt in self._of(receipts.c.receipt_id, id):
-            return self._receipt(receipt)
+            return self._effect_timeline(self._effects[id])
+        for receipt in self._rows_for(receipts.c.receipt_id, id):
+            return self._event_timeline(receipt)
         return None
 
-    def _of(
+    def _rows_for(
         self,
         column: ColumnElement[Any],
         id: UUID,
         prefix: str = "",
         *,
-        kinds: Mapping[str, str] = _ANY,
+        kinds: Mapping[str, str] = _NO_FILTERS,
     ) -> Sequence[RowMapping]:
         """Return a table's rows for one event, effect or job.
 
@@ -268,9 +272,9 @@ class _TimelineLoader:
         """
         is_text = isinstance(column.type, Text)
         if column not in self._rows:
-            wanted = [f"{prefix}{one}" if is_text else one for one in self._ids]
+            values = [f"{prefix}{item_id}" if is_text else item_id for item_id in self._ids]
             grouped: dict[object, list[RowMapping]] = defaultdict(list)
-            query = select(column.table).where(column.in_(wanted))
+            query = select(column.table).where(column.in_(values))
             for name, kind in kinds.items():
                 query = query.where(column.table.c[name].in_(kind.split()))
             for row in self._conn.execute(query).mappings():
@@ -280,9 +284,9 @@ class _TimelineLoader:
 
     # --- Events and jobs
 
-    def _receipt(self, receipt: RowMapping) -> Timeline:
+    def _event_timeline(self, receipt: RowMapping) -> Timeline:
         id: UUID = receipt["receipt_id"]
-        about = receipt["subject"] or receipt["event_id"] or str(id)
+        subject = receipt["subject"] or receipt["event_id"] or str(id)
         lines = [
             TimelineEntry(
                 receipt["received_at"],
@@ -291,11 +295,11 @@ class _TimelineLoader:
                 f"{receipt['event_id'] or id}, {receipt['auth_result']} by {receipt['auth_method']}",
             )
         ]
-        quarantine_row = next(iter(self._of(quarantine.c.receipt_id, id)), None)
+        quarantine_row = next(iter(self._rows_for(quarantine.c.receipt_id, id)), None)
         if quarantine_row is not None:
-            why = f"{quarantine_row['reason']}: {quarantine_row['detail']}"
+            reason = f"{quarantine_row['reason']}: {quarantine_row['detail']}"
             lines.append(
-                TimelineEntry(quarantine_row["opened_at"], "The event was quarantined", why, BAD)
+                TimelineEntry(quarantine_row["opened_at"], "The event was quarantined", reason, BAD)
             )
             if quarantine_row["decision"] != "open":
                 by = f"{quarantine_row['decided_by']}: {quarantine_row['decision_reason']}"
@@ -304,48 +308,48 @@ class _TimelineLoader:
         text = "The event was received again with a different payload"
         lines += [
             TimelineEntry(row["received_at"], text, "the first payload is used", BAD)
-            for row in self._of(receipt_conflicts.c.receipt_id, id)
+            for row in self._rows_for(receipt_conflicts.c.receipt_id, id)
         ]
-        task_rows = self._of(all_tasks.c.cause_id, id)
-        lines += [line for row in task_rows for line in self._task(row)]
-        caused = self._of(effect_causes.c.cause_id, id, kinds={"cause_kind": RECEIPT})
+        task_rows = self._rows_for(all_tasks.c.cause_id, id)
+        lines += [line for row in task_rows for line in self._task_entries(row)]
+        effect_links = self._rows_for(effect_causes.c.cause_id, id, kinds={"cause_kind": RECEIPT})
         return Timeline(
             kind=RECEIPT,
             id=id,
-            subject=format_subject(about, receipt["tenant"]),
+            subject=format_subject(subject, receipt["tenant"]),
             tenant=receipt["tenant"],
             state=receipt["disposition"],
             explanation=_explain_receipt(receipt, quarantine_row),
-            lines=_in_order([*lines, *self._operator_entries(RECEIPT, id)]),
-            waits_for=self._next([id, *(row["task_id"] for row in task_rows)]),
-            related=tuple((EFFECT, str(row["effect_id"])) for row in caused),
+            lines=_sort_by_time([*lines, *self._operator_entries(RECEIPT, id)]),
+            waits_for=self._describe_next_step([id, *(row["task_id"] for row in task_rows)]),
+            related=tuple((EFFECT, str(row["effect_id"])) for row in effect_links),
         )
 
-    def _job(self, row: RowMapping) -> Timeline:
+    def _job_timeline(self, row: RowMapping) -> Timeline:
         name = row["type"] or row["function"]
-        about = subscriptions.format_key(self._abouts, name, row["key"])
+        subject = subscriptions.format_key(self._key_prefixes, name, row["key"])
         enqueued = TimelineEntry(row["created_at"], "The task was enqueued", name)
         return Timeline(
             kind=TASK,
             id=row["task_id"],
-            subject=format_subject(about, row["tenant"]),
+            subject=format_subject(subject, row["tenant"]),
             tenant=row["tenant"],
             state=row["state"],
             explanation=f"{name} is {row['state']}",
-            lines=_in_order(
-                [enqueued, *self._task(row), *self._operator_entries(TASK, row["task_id"])]
+            lines=_sort_by_time(
+                [enqueued, *self._task_entries(row), *self._operator_entries(TASK, row["task_id"])]
             ),
-            waits_for=self._next([row["task_id"]]),
+            waits_for=self._describe_next_step([row["task_id"]]),
         )
 
     # --- Effects
 
-    def _effect(self, effect: EffectView) -> Timeline:
+    def _effect_timeline(self, effect: EffectView) -> Timeline:
         id = effect.effect_id
         digest = effect.contract_digest
         if digest not in self._contracts:
             self._contracts[digest] = records.load(self._conn, digest)
-        causes = self._of(effect_causes.c.effect_id, id)
+        causes = self._rows_for(effect_causes.c.effect_id, id)
         lines = [
             TimelineEntry(
                 row["requested_at"],
@@ -357,18 +361,18 @@ class _TimelineLoader:
             )
             for row in causes
         ]
-        for row in self._of(attempts.c.task_id, id):
-            lines += _attempt(row, get_display_name(effect.api))
+        for row in self._rows_for(attempts.c.task_id, id):
+            lines += _attempt_entries(row, get_display_name(effect.api))
         lines += [
             TimelineEntry(
                 row["checked_at"],
                 _CHECK_TEXT.get((row["method"], row["result"])) or _FINDING_TEXT[row["result"]],
                 row["evidence"] or (f"{row['repeats']} times" if row["repeats"] > 1 else ""),
             )
-            for row in self._of(reconciliations.c.effect_id, id)
+            for row in self._rows_for(reconciliations.c.effect_id, id)
         ]
-        settled = self._of(all_tasks.c.cause_id, id)
-        lines += [line for row in settled for line in self._task(row)]
+        done_tasks = self._rows_for(all_tasks.c.cause_id, id)
+        lines += [line for row in done_tasks for line in self._task_entries(row)]
         if effect.finished_at is not None:
             certainty = (effect.certainty or "").replace("_", " ")
             tone = GOOD if effect.state is EffectState.CONFIRMED else BAD
@@ -378,72 +382,80 @@ class _TimelineLoader:
             kind=EFFECT,
             id=id,
             subject=format_subject(
-                subscriptions.format_key(self._abouts, effect.function, effect.effect_key),
+                subscriptions.format_key(self._key_prefixes, effect.function, effect.effect_key),
                 effect.tenant,
             ),
             tenant=effect.tenant,
             state=effect.reported_state,
             explanation=_explain_effect(effect),
-            lines=_in_order([*lines, *self._operator_entries(EFFECT, id)]),
+            lines=_sort_by_time([*lines, *self._operator_entries(EFFECT, id)]),
             waits_for="the response or a timeout"
             if effect.state is EffectState.SENDING
-            else self._next([id, *(row["task_id"] for row in settled)]),
+            else self._describe_next_step([id, *(row["task_id"] for row in done_tasks)]),
             resolvable_by=_resolvable_by(effect, self._contracts[digest], self._now_us),
             related=tuple((row["cause_kind"], unscoped(row["cause_id"])) for row in causes),
         )
 
     # --- Shared parts
 
-    def _task(self, row: RowMapping) -> list[TimelineEntry]:
+    def _task_entries(self, row: RowMapping) -> list[TimelineEntry]:
         """Return the failed attempts of a handler, job or message, and its end or why it waits."""
         function = subscriptions.display_name(row["function"])
         lines = []
-        failed = sorted(self._of(attempts.c.task_id, row["task_id"]), key=itemgetter("attempt_no"))
-        for one in failed:
-            name = f"attempt {one['attempt_no']} of {function}"
-            if one["outcome"] == failed_attempts.INTERRUPTED:
+        failures = sorted(
+            self._rows_for(attempts.c.task_id, row["task_id"]), key=itemgetter("attempt_no")
+        )
+        for attempt in failures:
+            name = f"attempt {attempt['attempt_no']} of {function}"
+            if attempt["outcome"] == failed_attempts.INTERRUPTED:
                 text = "An attempt was found to be interrupted"
-                lines.append(TimelineEntry(one["ended_at"], text, name, BAD))
+                lines.append(TimelineEntry(attempt["ended_at"], text, name, BAD))
                 continue
-            error = one["error"] or ""
-            trace = one["traceback"] or ""
+            error = attempt["error"] or ""
+            trace = attempt["traceback"] or ""
             lines += [
-                TimelineEntry(one["started_at"], "An attempt began", f"{name}, by {one['worker']}"),
-                TimelineEntry(one["ended_at"], "The attempt failed", error, BAD, trace),
+                TimelineEntry(
+                    attempt["started_at"], "An attempt began", f"{name}, by {attempt['worker']}"
+                ),
+                TimelineEntry(attempt["ended_at"], "The attempt failed", error, BAD, trace),
             ]
-        why = f"{function}: {row['last_error']}" if row["last_error"] else function
+        reason = f"{function}: {row['last_error']}" if row["last_error"] else function
         if row["state"] == "done":  # a handler's time is the start of its transaction
             lines.append(
                 TimelineEntry(row["finished_at"], "The task ran and succeeded", function, GOOD)
             )
         elif row["state"] == "cancelled":
-            lines.append(TimelineEntry(row["finished_at"], "The task was cancelled", why))
-        elif row["last_error"] not in (None, *(one["error"] for one in failed[-1:])):
+            lines.append(TimelineEntry(row["finished_at"], "The task was cancelled", reason))
+        elif row["last_error"] not in (None, *(attempt["error"] for attempt in failures[-1:])):
             where = f" ({row['error_location']})" if row["error_location"] else ""
-            lines.append(TimelineEntry(None, "The task is waiting", why + where, BAD))
+            lines.append(TimelineEntry(None, "The task is waiting", reason + where, BAD))
         return lines
 
-    def _next(self, ids: Sequence[UUID]) -> str:
+    def _describe_next_step(self, ids: Sequence[UUID]) -> str:
         """Describe the next step for an event, effect or job, such as "a worker runs it now"."""
         for id in ids:
-            if any(row["state"] == "open" for row in self._of(incidents.c.subject_id, id)):
+            if any(row["state"] == "open" for row in self._rows_for(incidents.c.subject_id, id)):
                 return "manual review: landed incidents list"
-        times = [row["ready_at"] for id in ids for row in self._of(tasks.c.task_id, id)]
+        times = [row["ready_at"] for id in ids for row in self._rows_for(tasks.c.task_id, id)]
         due = min((at_us for at_us in times if at_us is not None), default=None)
         if due is None:
             return ""
-        return f"a worker runs it at {_utc(due)}" if due > self._now_us else "a worker runs it now"
+        return (
+            f"a worker runs it at {_format_utc(due)}"
+            if due > self._now_us
+            else "a worker runs it now"
+        )
 
     def _operator_entries(self, kind: str, id: UUID) -> list[TimelineEntry]:
         lines = []
-        for row in self._of(incidents.c.subject_id, id):
+        for row in self._rows_for(incidents.c.subject_id, id):
             lines.append(
                 TimelineEntry(row["opened_at"], "An incident was opened", row["description"], BAD)
             )
             if row["closed_at"] is not None:
                 by = f"{row['closed_by']}: {row['resolution_note']}"
                 lines.append(TimelineEntry(row["closed_at"], "The incident was closed", by, GOOD))
-        for row in self._of(audit_log.c.subject, id, f"{kind}/"):
+        for row in self._rows_for(audit_log.c.subject, id, f"{kind}/"):
             if row["action"] != TIMELINE:
                 approver = details_of(row["after"]).get("approved_by")
                 by = f"{row['actor']} and {approver}" if approver else row["actor"]
@@ -508,7 +520,7 @@ _ACTION_TEXT: Final = {
 """By the action in the audit log."""
 
 
-def _attempt(row: RowMapping, api: str) -> list[TimelineEntry]:
+def _attempt_entries(row: RowMapping, api: str) -> list[TimelineEntry]:
     detail = f"attempt {row['attempt_no']} at {api}, by {row['worker']}"
     lines = [TimelineEntry(row["started_at"], "An attempt began", detail)]
     if row["ended_at"] is not None:
@@ -579,16 +591,16 @@ def _resolvable_by(effect: EffectView, contract: Contract | None, now_us: int) -
         options.append(f"a lookup that finds it at {effect.api}")
     if may_resend(effect.history, contract, now_us=now_us):
         until = resend_limit_us(effect.history, contract)
-        bound = "" if until is None else f" before {_utc(until)}"
+        bound = "" if until is None else f" before {_format_utc(until)}"
         options.append(f"resending it with the same idempotency key{bound}")
     if contract.tombstone is not None:
         options.append("a tombstone, if it is cancelled or superseded")
     return (*options, "a manual resolution")
 
 
-def _utc(at_us: int) -> str:
+def _format_utc(at_us: int) -> str:
     return datetime.fromtimestamp(at_us / 1_000_000, UTC).isoformat(" ", "seconds")
 
 
-def _in_order(lines: list[TimelineEntry]) -> tuple[TimelineEntry, ...]:
+def _sort_by_time(lines: list[TimelineEntry]) -> tuple[TimelineEntry, ...]:
     return tuple(sorted(lines, key=lambda line: (line.at_us is None, line.at_us or 0)))

@@ -264,18 +264,18 @@ class Worker:
             with suppress(Exception):  # the dispatcher reports a failing database
                 await database.transact(work, is_atomic=False)
 
-        writing = asyncio.ensure_future(write(heartbeat.write))
+        pending_write = asyncio.ensure_future(write(heartbeat.write))
         try:
             while True:
-                await asyncio.shield(writing)
+                await asyncio.shield(pending_write)
                 await asyncio.sleep(HEARTBEAT_S)
                 if database.is_postgres:
                     await write(lambda db: end_stuck_sessions(db.conn))
-                writing = asyncio.ensure_future(write(heartbeat.write))
+                pending_write = asyncio.ensure_future(write(heartbeat.write))
         finally:
             with suppress(TimeoutError):
                 async with asyncio.timeout(_DEREGISTER_S):
-                    await writing  # otherwise it could insert the row again
+                    await pending_write  # otherwise it could insert the row again
                     await write(heartbeat.delete)
 
     async def _mark_end(self) -> None:
@@ -288,10 +288,10 @@ class Worker:
         runtime = self._runtime
         if runtime is None or runtime.is_in_harness or not self._database.is_postgres:
             return
-        own = runtime.notifier.sender
+        own_sender = runtime.notifier.sender
 
         def on_notification(sender: str) -> None:
-            if sender != own:
+            if sender != own_sender:
                 runtime.wakeup.notify_local()
 
         stack.enter_context(listen(self._database, on_notification))
@@ -311,12 +311,12 @@ class Worker:
         """
         total = 0
         for _ in range(rounds_max):
-            done = 0
+            processed = 0
             with suppress_spans():
                 for loop in (*self._watchers, *self.loops):
-                    done += await loop.run_once()
-            total += done
-            if done == 0 or self._worker_run.is_stopping:
+                    processed += await loop.run_once()
+            total += processed
+            if processed == 0 or self._worker_run.is_stopping:
                 break
         for loop in self.loops:
             if isinstance(loop, ReaderLoop):  # it reads in the background

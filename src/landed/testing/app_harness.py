@@ -105,9 +105,9 @@ async def harness(
         stack.callback(sessions.kw.update, configuration)
         stack.callback(sessions.kw.clear)
         sessions.configure(bind=conn, join_transaction_mode="create_savepoint")
-        made = Harness(landed, conn, now=now, allow_hosts=allow_hosts)
-        await made._start(stack)
-        yield made
+        test_harness = Harness(landed, conn, now=now, allow_hosts=allow_hosts)
+        await test_harness._start(stack)
+        yield test_harness
 
 
 class Harness:
@@ -128,7 +128,7 @@ class Harness:
         self._conn = conn
         start_s = SystemClock().wall_ms() / 1000 if now is None else now.timestamp()
         self._clock = _Clock(int(start_s * 1_000_000))
-        self._allowed = {
+        self._allowed_hosts = {
             address
             for host in allow_hosts
             for address in (host, *(str(info[4][0]) for info in socket.getaddrinfo(host, None)))
@@ -137,7 +137,7 @@ class Harness:
         self._sinks = {name: _RecordingSink() for name in self._landed._resources.topics}
         self._responses: dict[str, FakeResponse] = {}
         self._errors: list[BaseException] = []
-        self._working = asyncio.Lock()
+        self._work_lock = asyncio.Lock()
         self.requests: list[httpx.Request] = []
         """The HTTP requests that effect functions have sent with their ``api`` client, oldest
         first.
@@ -186,10 +186,10 @@ class Harness:
         provider.load_for_testing()
         event_id = id or f"evt_{secrets.token_hex(8)}"
         headers, body = provider.sign(type, data, event_id, now=self.now)
-        lines = {name.lower(): [value] for name, value in headers.items()}
+        header_values = {name.lower(): [value] for name, value in headers.items()}
         receipt = await self._database.transact(
             lambda db: receive_in_transaction(
-                db, self._registry, source.name, lines, body, on_event=self._on_event
+                db, self._registry, source.name, header_values, body, on_event=self._on_event
             )
         )
         assert not isinstance(receipt, RejectedDelivery), receipt.detail
@@ -230,7 +230,7 @@ class Harness:
 
     async def _start(self, stack: ExitStack) -> None:
         """Set up the test harness: Landed's tables, a fake clock and network, and a worker."""
-        conn = _sync(self._conn)
+        conn = _sync_connection(self._conn)
         stack.enter_context(
             listening(conn, "before_cursor_execute", self._clock.rewrite, retval=True)
         )
@@ -270,7 +270,7 @@ class Harness:
         stack.enter_context(
             patch.object(api, "transport", _Transport(api, self._admit, self._respond))
         )
-        if self._allowed and not isinstance(api, Smtp):
+        if self._allowed_hosts and not isinstance(api, Smtp):
             # The environment may have a local fake's URL, as in STRIPE_API_URL. Secrets stay optional.
             stack.enter_context(patch.multiple(api, url=api.url, headers=api.headers))
             with suppress(ConfigurationError):
@@ -295,7 +295,7 @@ class Harness:
 
     async def _work(self, loops: Sequence[Loop], *, skips_idle: bool = False) -> bool:
         """Run the worker until no work is due. Return whether it did any work."""
-        async with self._working:
+        async with self._work_lock:
             for rounds in range(_ROUNDS_MAX):
                 count = 0
                 idle = await self._database.transact(self._find_idle_loops) if skips_idle else ()
@@ -355,13 +355,17 @@ class Harness:
         if db.conn.scalar(ready.where(task_rows.c.ready_at <= now_us)) is not None:
             times.append(now_us + step_us)  # held back in memory, as by a circuit breaker
         for cron in self._registry.schedules.values():
-            times += [int(t.timestamp()) * 1_000_000 for t in islice(cron.ticks_after(self.now), 1)]
+            times += [
+                int(tick.timestamp()) * 1_000_000 for tick in islice(cron.ticks_after(self.now), 1)
+            ]
         return min(times)
 
     def _on_event(self, name: str, fields: Mapping[str, object]) -> None:
         if name == "handling.failed":
-            failed = cast("FailureLogEntry", fields["error"])
-            self._errors.append(failed.cause or AssertionError(f"{failed.about}: {failed.error}"))
+            failure = cast("FailureLogEntry", fields["error"])
+            self._errors.append(
+                failure.cause or AssertionError(f"{failure.about}: {failure.error}")
+            )
         elif name in ("worker.loop_failed", "worker.storage_failed"):
             self._errors.append(AssertionError(f"The worker failed: {dict(fields)}"))
 
@@ -369,8 +373,10 @@ class Harness:
         self, effect: Effect[Any], method: Callable[..., Awaitable[Any]], *args: Any, **kwargs: Any
     ) -> Any:
         if method.__name__ == "attempt":
-            stored = args[0].effect
-            self._sent.append((effect.name, stored.tenant, effect.arguments(stored.payload)))
+            effect_row = args[0].effect
+            self._sent.append(
+                (effect.name, effect_row.tenant, effect.arguments(effect_row.payload))
+            )
             if _is_stubbed(effect):
                 return Success(b"null")
         token = _running_effect.set(effect.name)
@@ -382,7 +388,11 @@ class Harness:
 
     def _block(self, effect: str, host: str, port: int, is_open: bool) -> None:
         is_bystander = is_open and _running_effect.get() is None  # such as a debugger's thread
-        if is_bystander or host in self._allowed or is_database_port(self._conn.engine.url, port):
+        if (
+            is_bystander
+            or host in self._allowed_hosts
+            or is_database_port(self._conn.engine.url, port)
+        ):
             return
         error = AssertionError(
             f"Effect {effect} tried to reach {host}:{port}, and the harness blocked it. Send the request "
@@ -394,7 +404,9 @@ class Harness:
     def _admit(self, request: httpx.Request) -> bool:
         """Record a request, and return whether it is really sent."""
         self.requests.append(request)
-        return request.url.host in self._allowed and _running_effect.get() not in self._responses
+        return (
+            request.url.host in self._allowed_hosts and _running_effect.get() not in self._responses
+        )
 
     def _respond(self, request: httpx.Request) -> httpx.Response:
         default = httpx.Response(200, json={"id": "offline"})
@@ -479,7 +491,7 @@ class _SavepointDatabase(Database):
     def __init__(
         self, conn: AsyncConnection | Connection, context: AppContext, *, has_tenants: bool = False
     ) -> None:
-        super().__init__(_sync(conn).engine, context)
+        super().__init__(_sync_connection(conn).engine, context)
         self.is_shared_connection = True
         self._has_roles = has_tenants
         self._conn = conn
@@ -502,7 +514,7 @@ class _SavepointDatabase(Database):
     def transact_sync(self, work: Work[R], **_: Unpack[TransactionOptions]) -> R:
         if threading.current_thread() is not self._thread and self._loop.is_running():
             return asyncio.run_coroutine_threadsafe(self.transact(work), self._loop).result()
-        conn = _sync(self._conn)
+        conn = _sync_connection(self._conn)
         # In a test, a request's SET LOCAL ROLE outlasts its commit.
         if self._has_roles and restricted_role(conn) is not None:
             set_role(conn, "none")
@@ -541,7 +553,7 @@ def _is_stubbed(effect: Effect[Any]) -> bool:
     return effect.api is None or isinstance(effect.api, Smtp)
 
 
-def _sync(conn: AsyncConnection | Connection) -> Connection:
+def _sync_connection(conn: AsyncConnection | Connection) -> Connection:
     return conn if isinstance(conn, Connection) else cast("Connection", conn.sync_connection)
 
 
@@ -604,9 +616,9 @@ async def _work(landed: Landed) -> int:
     Return the number of work items that it processed.
     """
     worker = landed.worker()
-    done = await worker.run_until_idle()
+    processed = await worker.run_until_idle()
     deadline = asyncio.get_running_loop().time() + _FEED_WAIT_S
-    while any([await one.is_behind() for one in landed.runtime.followers]):
+    while any([await follower.is_behind() for follower in landed.runtime.followers]):
         # PostgreSQL's feed shows an event only after all older transactions on the server have ended.
         if asyncio.get_running_loop().time() > deadline:
             raise TimeoutError(
@@ -614,8 +626,8 @@ async def _work(landed: Landed) -> int:
                 "handlers. Check whether another database transaction is still open."
             )
         await asyncio.sleep(0.01)
-        done += await worker.run_until_idle()
-    return done
+        processed += await worker.run_until_idle()
+    return processed
 
 
 def _expire_leases(conn: Connection) -> None:
@@ -632,7 +644,10 @@ def _expire_leases(conn: Connection) -> None:
 
 def _end_next_delay(conn: Connection) -> bool:
     waiting = ((task_rows, task_rows.c.state == "queued"), (effects, effects.c.state == "pending"))
-    times = [conn.scalar(select(func.min(t.c.not_before)).where(is_open)) for t, is_open in waiting]
+    times = [
+        conn.scalar(select(func.min(table.c.not_before)).where(is_open))
+        for table, is_open in waiting
+    ]
     next_us = min((time for time in times if time is not None), default=None)
     if next_us is not None:
         for table, is_open in waiting:

@@ -47,7 +47,7 @@ class Crash(BaseException):  # simulates the end of the process
 
 
 App = TypeVar("App")
-Step = Callable[[App], Awaitable[object] | object]
+AppFunction = Callable[[App], Awaitable[object] | object]
 
 _WRITES: Final = re.compile(
     r"\b(?:INSERT INTO|(?<!FOR )(?<!DO )UPDATE|DELETE FROM)\s+(?:\"?\w+\"?\.)?\"?(\w+)",
@@ -55,7 +55,7 @@ _WRITES: Final = re.compile(
 )
 _BOOKKEEPING: Final = frozenset({"meta", "stats"})
 """Commits that change only these tables are not boundaries."""
-_NOT_THE_USERS: Final = tuple(
+_LIBRARY_PATHS: Final = tuple(
     str(Path(folder).resolve())
     for folder in (
         Path(package.__file__).parent,
@@ -123,21 +123,23 @@ def _suppress_crash_logs() -> None:
     The handler stays installed, because those tasks may be garbage collected after the last run.
     """
     loop = asyncio.get_running_loop()
-    usual = loop.get_exception_handler()
+    previous_handler = loop.get_exception_handler()
 
     def handle(loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
         if isinstance(context.get("exception"), Crash):
             return
-        if usual is None:
+        if previous_handler is None:
             loop.default_exception_handler(context)
         else:
-            usual(loop, context)
+            previous_handler(loop, context)
 
     loop.set_exception_handler(handle)
 
 
 async def crash_test(
-    make_app: Callable[[int], Awaitable[App] | App], scenario: Step[App], check: Step[App]
+    make_app: Callable[[int], Awaitable[App] | App],
+    scenario: AppFunction[App],
+    check: AppFunction[App],
 ) -> list[Boundary]:
     """Test that an application recovers from a crash at every commit and external call.
 
@@ -163,20 +165,20 @@ async def crash_test(
         BoundaryError: At the first crash after which something did not hold.
     """
     _suppress_crash_logs()
-    with _watched():
-        whole = await _run_app(make_app, 0, scenario, crashes_at=None)
-        passed = whole.passed
-        await _verify(whole, None, len(passed), check)
+    with _intercepting():
+        baseline = await _run_app(make_app, 0, scenario, crashes_at=None)
+        boundaries = baseline.passed
+        await _verify(baseline, None, len(boundaries), check)
         survived = []
-        for boundary in passed:
+        for boundary in boundaries:
             number = boundary.number
             run = await _run_app(make_app, number, scenario, crashes_at=number)
             if not run.has_crashed:  # this run passed fewer boundaries
                 await _close(run.landed)
                 continue
             retry = None if run.has_begun else scenario
-            again = await _run_app(make_app, number, retry, crashes_at=None)
-            await _verify(again, boundary, len(passed), check)
+            recovery = await _run_app(make_app, number, retry, crashes_at=None)
+            await _verify(recovery, boundary, len(boundaries), check)
             survived.append(boundary)
         return survived
 
@@ -200,17 +202,17 @@ class _AppRun:
         self.landed: Landed = app if isinstance(app, Landed) else app.landed
         self.url: URL = self.landed.runtime.sessions.kw["bind"].url
         self.passed: list[Boundary] = []
-        self.sent_within: list[str] = []
+        self.network_violations: list[str] = []
         self.has_begun = False
         self.has_crashed = False
         self.crashed = asyncio.Event()
         self._crashes_at = crashes_at
         self._loop = asyncio.get_running_loop()
         self._lock = threading.Lock()
-        self._written: dict[int, set[str]] = {}
+        self._written_tables: dict[int, set[str]] = {}
         self._changes: dict[int, tuple[object, int]] = {}
 
-    def passes(self, what: str, where: str) -> None:
+    def reach_boundary(self, what: str, where: str) -> None:
         """Record that the application reached a possible crash point.
 
         Raises:
@@ -226,12 +228,12 @@ class _AppRun:
         self._loop.call_soon_threadsafe(self.crashed.set)
         raise Crash(what)
 
-    def wrote(self, connection: object, table: str) -> None:
-        self._written.setdefault(id(connection), set()).add(table)
+    def record_write(self, connection: object, table: str) -> None:
+        self._written_tables.setdefault(id(connection), set()).add(table)
 
-    def written(self, connection: object) -> list[str]:
+    def pop_written_tables(self, connection: object) -> list[str]:
         """Return and reset the list of tables that a connection's transaction has written to."""
-        tables = self._written.pop(id(connection), set())
+        tables = self._written_tables.pop(id(connection), set())
         return sorted(table.removeprefix("landed_") for table in tables)
 
     def has_changed(self, connection: Any, dialect: str) -> bool:
@@ -253,7 +255,7 @@ class _AppRun:
 async def _run_app(
     make_app: Callable[[int], Any],
     number: int,
-    scenario: Step[Any] | None,
+    scenario: AppFunction[Any] | None,
     *,
     crashes_at: int | None,
 ) -> _AppRun:
@@ -267,7 +269,7 @@ async def _run_app(
 
     async def _run() -> None:
         if scenario is not None:
-            await _stepping(partial(_call, scenario), "scenario")(run.app)
+            await _with_crash_points(partial(_call, scenario), "scenario")(run.app)
             run.has_begun = True
         await settle(landed)
 
@@ -275,7 +277,7 @@ async def _run_app(
     _instrument(landed)
     for engine in (landed.runtime.engine, landed.runtime.sessions.kw["bind"]):
         _runs[id(engine.dialect)] = run
-    others = asyncio.all_tasks()
+    earlier_tasks = asyncio.all_tasks()
     token = _current_run.set(run)
     try:
         running = asyncio.ensure_future(_run())
@@ -284,11 +286,11 @@ async def _run_app(
     crashed = asyncio.ensure_future(run.crashed.wait())
     await asyncio.wait({running, crashed}, return_when="FIRST_COMPLETED")
     if run.has_crashed:
-        left = asyncio.all_tasks() - others | {running, crashed}
-        for task in left:
+        remaining_tasks = asyncio.all_tasks() - earlier_tasks | {running, crashed}
+        for task in remaining_tasks:
             task.cancel()
-        await asyncio.wait(left, timeout=_ENDS_WITHIN_S)
-        for task in left:
+        await asyncio.wait(remaining_tasks, timeout=_ENDS_WITHIN_S)
+        for task in remaining_tasks:
             if task.done() and not task.cancelled():
                 task.exception()  # mark the exception as retrieved
         with suppress(Crash, asyncio.CancelledError):
@@ -314,7 +316,7 @@ async def _close(landed: Landed) -> None:
         await _call(lambda engine: engine.dispose(), landed.runtime.sessions.kw["bind"])
 
 
-def _unfinished(db: AppConnection) -> str | None:
+def _find_unfinished(db: AppConnection) -> str | None:
     """Return the name and last error of a handler, job or ``done`` callback that never committed.
 
     Return ``None`` if all have finished. Work that is scheduled for later is ignored.
@@ -327,30 +329,32 @@ def _unfinished(db: AppConnection) -> str | None:
     return None if row is None else f"{row.function}: {row.last_error or 'it did not run'}"
 
 
-async def _verify(run: _AppRun, boundary: Boundary | None, of: int, check: Step[Any]) -> None:
+async def _verify(
+    run: _AppRun, boundary: Boundary | None, of: int, check: AppFunction[Any]
+) -> None:
     """Check Landed's invariants and the user's assertions after a test run, then close the application."""
     _runs.clear()  # what `check` commits is no boundary
     runtime = run.landed.runtime
     try:
-        if run.sent_within:
-            raise BoundaryError(boundary, of, "a handler sends nothing", run.sent_within[0])
-        broken = await runtime.database.read(broken_invariants)
-        if broken:
-            first = broken[0]
-            more = f", and {len(broken) - 1} more" if len(broken) > 1 else ""
+        if run.network_violations:
+            raise BoundaryError(boundary, of, "a handler sends nothing", run.network_violations[0])
+        violations = await runtime.database.read(broken_invariants)
+        if violations:
+            first = violations[0]
+            more = f", and {len(violations) - 1} more" if len(violations) > 1 else ""
             seen = f"{first.detail} ({first.subject}){more}"
             raise BoundaryError(boundary, of, first.rule, seen)
         try:
             await _call(check, run.app)
         except BoundaryError:
             raise
-        except AssertionError as failed:
-            seen = str(failed).partition("\n")[0] or "an assertion without a message failed"
-            raise BoundaryError(boundary, of, "your check", seen) from failed
+        except AssertionError as failure:
+            seen = str(failure).partition("\n")[0] or "an assertion without a message failed"
+            raise BoundaryError(boundary, of, "your check", seen) from failure
         except Exception as error:
             error.add_note(f"after a crash at: {boundary}" if boundary else "without any crash")
             raise
-        if unfinished := await runtime.database.read(_unfinished):
+        if unfinished := await runtime.database.read(_find_unfinished):
             raise BoundaryError(boundary, of, "every handler and job commits", unfinished)
     finally:
         await _close(run.landed)
@@ -365,7 +369,7 @@ def _instrument(landed: Landed) -> None:
     for effect in effects_of(registry).definitions.values():
         for method in ("attempt", "run_lookup", "run_tombstone"):
             vars(effect).pop(method, None)  # the wrapper of an earlier run
-            setattr(effect, method, _stepping(getattr(effect, method), effect.name))
+            setattr(effect, method, _with_crash_points(getattr(effect, method), effect.name))
     for name, destination in registry.destinations.items():
         registry.destinations[name] = replace(destination, sink=_Sink(destination.sink, name))
     landed.runtime.run_queue = lambda _: landed.worker().run_until_idle()  # for `effect.now`
@@ -376,38 +380,38 @@ class _Sink:
 
     def __init__(self, sink: Any, name: str) -> None:
         self._sink = sink
-        self.send = _stepping(sink.send, name)
+        self.send = _with_crash_points(sink.send, name)
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self._sink, name)
 
 
-def _stepping(function: Callable[..., Awaitable[Any]], name: str) -> Callable[..., Any]:
+def _with_crash_points(function: Callable[..., Awaitable[Any]], name: str) -> Callable[..., Any]:
     """Wrap an async function, so that each point at which it is suspended is a crash point."""
 
     @wraps(function)
-    async def _stepped(*args: Any, **kwargs: Any) -> Any:
+    async def _wrapper(*args: Any, **kwargs: Any) -> Any:
         run = _current_run.get()
-        awaited = function(*args, **kwargs)
-        return await (awaited if run is None else _Steps(awaited, run, name))
+        awaitable = function(*args, **kwargs)
+        return await (awaitable if run is None else _CrashableAwaitable(awaitable, run, name))
 
-    return _stepped
+    return _wrapper
 
 
-class _Steps:
+class _CrashableAwaitable:
     """A wrapper for an awaitable that can simulate a crash wherever the awaitable is suspended.
 
     The crash is thrown into the awaitable as an exception, so its cleanup code runs. Any
     commit during that cleanup fails.
     """
 
-    def __init__(self, awaited: Awaitable[Any], run: _AppRun, name: str) -> None:
-        self._awaited = awaited
+    def __init__(self, awaitable: Awaitable[Any], run: _AppRun, name: str) -> None:
+        self._awaitable = awaitable
         self._run = run
         self._name = name
 
     def __await__(self) -> Generator[Any, Any, Any]:
-        steps = self._awaited.__await__()
+        steps = self._awaitable.__await__()
         send: Callable[[Any], Any] = steps.send
         value: Any = None
         previous = ""
@@ -421,27 +425,27 @@ class _Steps:
                 line = self._line()
                 if line and line != previous and not self._run.has_crashed:
                     previous = line
-                    self._run.passes(f"awaiting in {self._name}", line)
+                    self._run.reach_boundary(f"awaiting in {self._name}", line)
                 value = yield waits_for
                 send = steps.send
-            except BaseException as thrown:  # noqa: BLE001  # rethrown into the awaitable
-                value = thrown
+            except BaseException as error:  # noqa: BLE001  # rethrown into the awaitable
+                value = error
                 send = steps.throw
 
     def _line(self) -> str:
         """Return the application's source line at which a coroutine is suspended, or an empty string."""
         line = ""
-        awaited: Any = self._awaited
-        while isinstance(awaited, CoroutineType):
-            frame = awaited.cr_frame
-            if frame is not None and not frame.f_code.co_filename.startswith(_NOT_THE_USERS):
+        awaitable: Any = self._awaitable
+        while isinstance(awaitable, CoroutineType):
+            frame = awaitable.cr_frame
+            if frame is not None and not frame.f_code.co_filename.startswith(_LIBRARY_PATHS):
                 line = _line_of(frame)
-            awaited = awaited.cr_await
+            awaitable = awaitable.cr_await
         return line
 
 
 @contextmanager
-def _watched() -> Iterator[None]:
+def _intercepting() -> Iterator[None]:
     """Intercept every commit, table write and network connection within the block."""
     commit: Callable[..., None] = DefaultDialect.do_commit
     traced = LoadedTask.traced
@@ -449,21 +453,21 @@ def _watched() -> Iterator[None]:
     def _commit(self: DefaultDialect, dbapi_connection: Any) -> None:
         run = _run_on(self)
         raw = getattr(dbapi_connection, "dbapi_connection", dbapi_connection)
-        tables = [] if run is None else run.written(raw)
+        tables = [] if run is None else run.pop_written_tables(raw)
         if run is None or set(tables) <= _BOOKKEEPING or not run.has_changed(raw, self.name):
             commit(self, dbapi_connection)
             return
         what = f"the commit of {', '.join(tables)}"
-        where = _users_line()
-        run.passes(f"before {what}", where)
+        where = _application_line()
+        run.reach_boundary(f"before {what}", where)
         commit(self, dbapi_connection)
-        run.passes(f"after {what}", where)
+        run.reach_boundary(f"after {what}", where)
 
-    def _wrote(conn: Any, _cursor: object, statement: str, *_rest: object) -> None:
+    def _on_statement(conn: Any, _cursor: object, statement: str, *_rest: object) -> None:
         run = _run_on(conn.dialect)
-        found = None if run is None else _WRITES.search(statement)
-        if run is not None and found is not None:
-            run.wrote(conn.connection.dbapi_connection, found.group(1))
+        match = None if run is None else _WRITES.search(statement)
+        if run is not None and match is not None:
+            run.record_write(conn.connection.dbapi_connection, match.group(1))
 
     @contextmanager
     def _in_handler(job: LoadedTask, batch: Any) -> Iterator[Any]:
@@ -474,13 +478,13 @@ def _watched() -> Iterator[None]:
         finally:
             _handler.reset(token)
 
-    def _rolled_back(conn: Any) -> None:
+    def _on_rollback(conn: Any) -> None:
         run = _run_on(conn.dialect)
         if run is not None:
-            run.written(conn.connection.dbapi_connection)
+            run.pop_written_tables(conn.connection.dbapi_connection)
 
-    event.listen(Engine, "after_cursor_execute", _wrote)
-    event.listen(Engine, "rollback", _rolled_back)
+    event.listen(Engine, "after_cursor_execute", _on_statement)
+    event.listen(Engine, "rollback", _on_rollback)
     try:
         with (
             patch.object(DefaultDialect, "do_commit", _commit),
@@ -491,8 +495,8 @@ def _watched() -> Iterator[None]:
         ):
             yield
     finally:
-        event.remove(Engine, "after_cursor_execute", _wrote)
-        event.remove(Engine, "rollback", _rolled_back)
+        event.remove(Engine, "after_cursor_execute", _on_statement)
+        event.remove(Engine, "rollback", _on_rollback)
         _runs.clear()
 
 
@@ -505,7 +509,7 @@ def _check_network(host: str, port: int, is_open: bool) -> None:
         raise Crash("connecting")
     if handler is not None:
         problem = f"handler {handler} opened a connection to {(host, port)} within its transaction"
-        run.sent_within.append(problem)
+        run.network_violations.append(problem)
         raise PermissionError(problem)
 
 
@@ -517,7 +521,7 @@ def _run_on(dialect: object) -> _AppRun | None:
     return None if is_time_passing.get() else _current_run.get() or _runs.get(id(dialect))
 
 
-def _users_line() -> str:
+def _application_line() -> str:
     """Return the innermost caller in the application's own code, such as ``shop.py:12 in pay``.
 
     Frames of Landed and of libraries are skipped. Return an empty string if there is no such
@@ -525,7 +529,7 @@ def _users_line() -> str:
     """
     frame = inspect.currentframe()
     while frame is not None:
-        if not frame.f_code.co_filename.startswith(_NOT_THE_USERS):
+        if not frame.f_code.co_filename.startswith(_LIBRARY_PATHS):
             return "" if frame.f_code.co_filename.startswith("<") else _line_of(frame)
         frame = frame.f_back
     return ""

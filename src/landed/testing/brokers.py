@@ -53,22 +53,27 @@ async def check_broker(
     try:
         first = await send(6)
         async with aclosing(reader.read("conformance")) as batches:
-            held = await _read(batches, first, timeout_s, "No message arrived.", batches_max=1)
+            unacknowledged = await _read(
+                batches, first, timeout_s, "No message arrived.", batches_max=1
+            )
         second = await send(6)
         async with aclosing(reader.read("conformance")) as batches:
             problem = "Messages were lost. Acknowledge a batch only after its yield returns."
             received = await _read(batches, first + second, timeout_s, problem)
             _check_order(received, first + second)
-            again = {message.body: (message.id, message.position) for message in received}
-            assert all(again[one.body] == (one.id, one.position) for one in held), (
-                "A redelivered message has another id or position."
-            )
+            identities = {message.body: (message.id, message.position) for message in received}
+            assert all(
+                identities[message.body] == (message.id, message.position)
+                for message in unacknowledged
+            ), "A redelivered message has another id or position."
             await _read_until_idle(batches, timeout_s)
         third = await send(1)
         async with aclosing(reader.read("conformance")) as batches:
             received = await _read(batches, third, timeout_s, "A message did not arrive.")
             received += await _read_until_idle(batches, timeout_s)
-        repeated = {message.body for message in received} & {one.cloudevent() for one in second}
+        repeated = {message.body for message in received} & {
+            message.cloudevent() for message in second
+        }
         assert not repeated, "Messages were redelivered although the reader was resumed after them."
     finally:
         await sender.close()
@@ -85,8 +90,8 @@ async def _check_outage(reader: Reader, sink: Sink, timeout_s: float) -> None:
     )
     limit = asyncio.timeout(timeout_s)
     try:
-        async with limit, aclosing(reader.read("conformance")) as found:
-            await anext(found)
+        async with limit, aclosing(reader.read("conformance")) as batches:
+            await anext(batches)
     except Exception:  # noqa: BLE001  # any error reports the outage
         if not limit.expired():
             return
@@ -154,5 +159,7 @@ async def _read_until_idle(
 def _check_order(received: Sequence[Message], sent: Sequence[OutgoingMessage]) -> None:
     bodies = list(dict.fromkeys(message.body for message in received))
     for key in {message.order_key for message in sent}:
-        places = [bodies.index(one.cloudevent()) for one in sent if one.order_key == key]
-        assert places == sorted(places), f"The messages of {key} arrived out of order."
+        positions = [
+            bodies.index(message.cloudevent()) for message in sent if message.order_key == key
+        ]
+        assert positions == sorted(positions), f"The messages of {key} arrived out of order."

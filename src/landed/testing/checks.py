@@ -22,9 +22,12 @@ def invariants(landed: Landed) -> None:
     Raises:
         AssertionError: With one line for each violation.
     """
-    broken = landed.runtime.database.read_sync(check)
-    if broken:
-        lines = "\n".join(f"  {found.rule}: {found.detail} ({found.subject})" for found in broken)
+    violations = landed.runtime.database.read_sync(check)
+    if violations:
+        lines = "\n".join(
+            f"  {violation.rule}: {violation.detail} ({violation.subject})"
+            for violation in violations
+        )
         raise AssertionError(f"Broken invariants of {landed.name!r}:\n{lines}")
 
 
@@ -59,7 +62,10 @@ def watch_network(check: Check) -> Iterator[None]:
     # A pooled connection that was opened earlier only sends. uvloop connects without Python's sockets.
     targets: list[tuple[Any, str, Callable[..., Any], bool]] = [
         (socket, "getaddrinfo", _host_and_port, False),
-        *((socket.socket, name, _last, False) for name in ("connect", "connect_ex", "sendto")),
+        *(
+            (socket.socket, name, _last_argument, False)
+            for name in ("connect", "connect_ex", "sendto")
+        ),
         *((socket.socket, name, _peer, True) for name in ("send", "sendall", "sendmsg")),
         (ssl.SSLSocket, "send", _peer, True),
         (asyncio.get_running_loop(), "create_connection", _loop_target, False),
@@ -81,11 +87,11 @@ def _loop_target(_factory: Any, *args: Any, **kwargs: Any) -> Any:
     return _host_and_port(*args, **kwargs)
 
 
-def _last(*args: Any) -> Any:
+def _last_argument(*args: Any) -> Any:
     return args[-1]
 
 
-def _peer(opened: socket.socket, *_: Any, **__: Any) -> Any:
+def _peer(sock: socket.socket, *_: Any, **__: Any) -> Any:
     with suppress(OSError):
-        return opened.getpeername()
+        return sock.getpeername()
     return None

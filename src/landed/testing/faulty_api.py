@@ -55,10 +55,10 @@ from landed.idempotency.tables import create_tables, keys
 T = TypeVar("T")
 
 SCOPE = "faulty"
-_own = MetaData()
+_metadata = MetaData()
 _effects = Table(
     "effects",
-    _own,
+    _metadata,
     Column("id", Integer, primary_key=True),
     Column("key", Text, nullable=False),
     Column("order_key", Text),
@@ -149,8 +149,8 @@ class FaultyApi:
     def executions(self) -> Counter[str]:
         """How many times the fake HTTP API has executed a request, by idempotency key."""
         with self._engine.connect() as conn:
-            counted = conn.execute(select(_effects.c.key, func.count()).group_by(_effects.c.key))
-            return Counter({row[0]: row[1] for row in counted})
+            rows = conn.execute(select(_effects.c.key, func.count()).group_by(_effects.c.key))
+            return Counter({row[0]: row[1] for row in rows})
 
     @property
     def effects(self) -> int:
@@ -224,8 +224,8 @@ class FaultyApi:
         path = self._path or Path(self._folder.name) / "api.db"
         self._engine = open_engine(f"sqlite:///{path}", pool_size=20)
         self._transact(create_tables)
-        self._transact(_own.create_all)
-        self._server = _Server(("127.0.0.1", 0), type("Handler", (_Handler,), {"api": self}))
+        self._transact(_metadata.create_all)
+        self._server = _QuietServer(("127.0.0.1", 0), type("Handler", (_Handler,), {"api": self}))
         self.port = self._server.server_address[1]
         self._thread = threading.Thread(target=self._server.serve_forever, args=(0.02,))
         self._thread.start()
@@ -241,9 +241,9 @@ class FaultyApi:
 
     # --- Request handling
 
-    def _take(self, seen: RecordedRequest) -> _QueuedFault | None:
+    def _record_and_take_fault(self, request: RecordedRequest) -> _QueuedFault | None:
         with self._lock:
-            self.requests.append(seen)
+            self.requests.append(request)
             return self._faults.popleft() if self._faults else None
 
     def _handle(self, request: RequestIdentity, body: bytes) -> StoredResponse:
@@ -310,29 +310,31 @@ class _Handler(BaseHTTPRequestHandler):
         elif self.path.endswith("/tombstone"):
             self._tombstone()
         else:
-            self._effect(body)
+            self._handle_effect(body)
 
     def do_GET(self) -> None:
         if not self.api.capabilities.has_lookup:
             self._respond(501)
             return
-        found = self.api._look_up(self._key())
-        self._respond(404 if found.state is KeyState.ABSENT else 200, found)
+        key_status = self.api._look_up(self._key())
+        self._respond(404 if key_status.state is KeyState.ABSENT else 200, key_status)
 
     def _tombstone(self) -> None:
         if not self.api.capabilities.has_tombstone:
             self._respond(501)
             return
-        found = self.api._tombstone(self._key())
-        self._respond(200 if found.state is KeyState.TOMBSTONED else 409, found)
+        key_status = self.api._tombstone(self._key())
+        self._respond(200 if key_status.state is KeyState.TOMBSTONED else 409, key_status)
 
     def _key(self) -> str:
         return key_in_path(unquote(self.path.removeprefix("/effects/").removesuffix("/tombstone")))
 
-    def _effect(self, body: bytes) -> None:
+    def _handle_effect(self, body: bytes) -> None:
         api = self.api
         fence = self.headers.get("landed-fence", "")
-        queued = api._take(RecordedRequest(self.headers.get("idempotency-key", ""), fence, body))
+        queued = api._record_and_take_fault(
+            RecordedRequest(self.headers.get("idempotency-key", ""), fence, body)
+        )
         fault = None if queued is None else queued.fault
         if fault == "drop":
             self._reset()
@@ -349,29 +351,35 @@ class _Handler(BaseHTTPRequestHandler):
             response = api._handle(request, body)
             if fault == "twice":
                 api._handle(request, body)
-        except Problem as rejected:
-            response = StoredResponse(rejected.status, rejected.code.encode())
+        except Problem as problem:
+            response = StoredResponse(problem.status, problem.code.encode())
         if fault == "execute-and-hang":
             api._released.wait(60)
         if fault == "lose":
             self._reset()
         elif queued is not None and fault == "cut":
-            self.wfile.write(self._head(response.status_code, response.body)[: queued.n])
+            self.wfile.write(self._encode_response(response.status_code, response.body)[: queued.n])
             self._reset()
         elif queued is not None and fault == "execute-and-status":
             self._respond(queued.n)
         else:
             self._respond(response.status_code, None, response.body)
 
-    def _respond(self, status_code: int, found: KeyStatus | None = None, body: bytes = b"") -> None:
-        if found is not None:
-            body = found.state.encode() if found.response is None else found.response.body
+    def _respond(
+        self, status_code: int, key_status: KeyStatus | None = None, body: bytes = b""
+    ) -> None:
+        if key_status is not None:
+            body = (
+                key_status.state.encode()
+                if key_status.response is None
+                else key_status.response.body
+            )
         self.close_connection = True
-        state = "" if found is None else found.state.value
-        self.wfile.write(self._head(status_code, body, state))
+        state = "" if key_status is None else key_status.state.value
+        self.wfile.write(self._encode_response(status_code, body, state))
 
     @staticmethod
-    def _head(status_code: int, body: bytes, state: str = "") -> bytes:
+    def _encode_response(status_code: int, body: bytes, state: str = "") -> bytes:
         lines = [
             f"HTTP/1.1 {status_code} -",
             f"Content-Length: {len(body)}",
@@ -389,7 +397,7 @@ class _Handler(BaseHTTPRequestHandler):
         """Suppress the access log."""
 
 
-class _Server(ThreadingHTTPServer):
+class _QuietServer(ThreadingHTTPServer):
     daemon_threads = True
     request_queue_size = 128
 

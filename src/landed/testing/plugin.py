@@ -32,8 +32,8 @@ def crash_test() -> Callable[..., list[Boundary]]:
             )
         try:
             return run_coroutine(boundaries.crash_test(make_app, scenario, check))
-        except boundaries.BoundaryError as broken:
-            message = str(broken)
+        except boundaries.BoundaryError as error:
+            message = str(error)
         pytest.fail(message, pytrace=False)
 
     return run

@@ -49,9 +49,9 @@ def harness_sync(
         conn = conn or _borrow_django_connection(landed, stack)
         runner = stack.enter_context(asyncio.Runner())
         context = harness(landed, conn, now=now, allow_hosts=allow_hosts)
-        started = runner.run(context.__aenter__())
+        inner = runner.run(context.__aenter__())
         stack.callback(lambda: runner.run(context.__aexit__(None, None, None)))
-        yield SyncHarness(started, runner)
+        yield SyncHarness(inner, runner)
 
 
 def _borrow_django_connection(landed: Landed, stack: ExitStack) -> Connection:

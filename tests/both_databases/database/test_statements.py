@@ -360,7 +360,7 @@ def _sweep(db, age_us):
     with patch.object(retention, "BATCH", 20):
         for stage in retention._STAGES:
             with patch.object(retention, "_STAGES", [stage]):
-                retention.sweep(db, policy, retention.Position())
+                retention.sweep(db, policy, retention.SweepPosition())
 
 
 def _send_several(db):
@@ -531,7 +531,7 @@ def test_no_dashboard_filter_or_page_scans_a_whole_table_or_index(
     pages["search"] = lambda db: IncidentList(db).find("order/77")
     pages["incidents"] = lambda db: IncidentList(db).document("shop", "ann")
     pages["workers"] = lambda db: workers_page(db, Registry())
-    pages["scrape"] = metrics._read
+    pages["scrape"] = metrics._read_snapshot
     costs = {name: rows_read(app_db, page) for name, page in pages.items()}
     assert {name: cost for name, cost in costs.items() if cost >= ROWS} == {}
     assert costs[""] > PAGE_SIZE, "the measurement works"

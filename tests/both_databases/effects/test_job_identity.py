@@ -300,7 +300,7 @@ def register(app: SampleApp, kind: str) -> Any:
 
 def leave_only_markers(app_db: AppDb) -> None:
     policy = retention.RetentionPolicy(age_us=0)
-    position = retention.Position()
+    position = retention.SweepPosition()
     while position is not None:
         _, position = app_db.call(retention.sweep, policy, position)
     for table in (tables.finished_tasks, tables.effects):

@@ -165,7 +165,9 @@ def test_an_application_without_its_webhook_secret_is_not_ready(small_shop, monk
 
 
 def test_secrets_and_settings_are_read_from_the_flask_config(small_shop, monkeypatch):
-    monkeypatch.setattr("landed._internal.keys._HELD", [PayloadKeys([])])  # as after Landed()
+    monkeypatch.setattr(
+        "landed._internal.keys._PROCESS_KEYS", [PayloadKeys([])]
+    )  # as after Landed()
     monkeypatch.setenv("STRIPE_WEBHOOK_SECRET", "whsec_" + "overridden" * 4)
     monkeypatch.setenv("STRIPE_API_URL", "http://127.0.0.1:1")
     shop, seen = small_shop, []

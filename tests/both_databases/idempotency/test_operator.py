@@ -109,7 +109,7 @@ def open_shop(app_db, engine_kind):
                 await closing
 
     yield Opened
-    payload_keys._HELD.clear()
+    payload_keys._PROCESS_KEYS.clear()
 
 
 sync_only = pytest.mark.parametrize("engine_kind", ["sync"])
@@ -185,7 +185,7 @@ async def test_admin_encrypt_covers_the_caller_and_the_path(open_shop, capsys, m
         await shop.post(SECRET)
         assert shop.find(SECRET) == {"landed_idempotency_keys.path"}
     monkeypatch.setenv("LANDED_ENCRYPTION_KEYS", base64.b64encode(b"k" * 32).decode())
-    payload_keys._HELD.clear()
+    payload_keys._PROCESS_KEYS.clear()
     async with open_shop() as shop:
         assert (await shop.cli(capsys, "admin", "encrypt"))[0] == 0
         assert shop.find(CALLER) == shop.find(SECRET) == set()

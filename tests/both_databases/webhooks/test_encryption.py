@@ -41,14 +41,14 @@ PERSON = "ann.smith@example.org"
 
 def hold(*keys: str) -> None:
     """Restart the application with these keys."""
-    payload_keys._HELD[:] = [payload_keys.PayloadKeys(keys)]
+    payload_keys._PROCESS_KEYS[:] = [payload_keys.PayloadKeys(keys)]
 
 
 @pytest.fixture(autouse=True)
 def _keys() -> Iterator[None]:
     hold(ONE)
     yield
-    payload_keys._HELD.clear()
+    payload_keys._PROCESS_KEYS.clear()
 
 
 def declared(db: AppDb) -> SampleApp:

@@ -299,7 +299,7 @@ async def test_stored_tracebacks_are_encrypted_cleared_by_erase_and_deleted_by_r
         assert PERSON not in str(await timelines(shop))
 
         for _ in range(3):
-            position: Any = retention.Position(0)
+            position: Any = retention.SweepPosition(0)
             while position is not None:
                 sweep = partial(
                     retention.sweep, policy=SimpleNamespace(age_us=0), position=position

@@ -76,8 +76,8 @@ def settle(db):
 
 def test_a_late_api_response_that_contradicts_an_erased_effect_result_is_detected(app_db):
     _, effect_id = handled_event(app_db)
-    app_db.transact(lambda conn: erasure.effect_payloads(conn, [effect_id]))
-    app_db.transact(lambda conn: erasure.effect_identities(app_db.on(conn), [effect_id]))
+    app_db.transact(lambda conn: erasure.erase_effect_payloads(conn, [effect_id]))
+    app_db.transact(lambda conn: erasure.erase_effect_identities(app_db.on(conn), [effect_id]))
 
     def late(result):
         def work(conn):

@@ -25,9 +25,9 @@ ONE, TWO = (base64.b64encode(bytes([n]) * 32).decode() for n in (251, 2))
 @pytest.fixture(autouse=True)
 def _new_process(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
     monkeypatch.delenv(payload_keys.ENVIRONMENT, raising=False)
-    payload_keys._HELD.clear()
+    payload_keys._PROCESS_KEYS.clear()
     yield
-    payload_keys._HELD.clear()
+    payload_keys._PROCESS_KEYS.clear()
 
 
 @pytest.mark.parametrize("payload", [b"", b"{}", MARK + b"1234 looks like one", bytes(100_000)])

@@ -55,7 +55,7 @@ def test_an_outbox_and_an_inbox_accept_pydantic_url_types():
 
 
 def test_encryption_keys_can_be_given_as_pydantic_secrets(monkeypatch):
-    monkeypatch.setattr(keys, "_HELD", [])
+    monkeypatch.setattr(keys, "_PROCESS_KEYS", [])
     key = SECRET.removeprefix("whsec_")
     keys.set_encryption_keys([secret(key)])
     assert keys.get_encryption_keys() == keys.PayloadKeys([key])

@@ -42,7 +42,7 @@ from landed.db.tables import (
 )
 from landed.db.types import Payload, PayloadText, hash_text
 from landed.effects.rules.states import TERMINAL, EffectReason
-from landed.effects.store import markers as compacted
+from landed.effects.store import markers as effect_markers
 from landed.effects.store.records import EFFECT
 from landed.inbox.receipts import ERASED_NAMES, RECEIPT
 from landed.ops.audit import Action, ActionResult, Details, details_of, perform
@@ -88,27 +88,31 @@ def find_matches(db: AppConnection, reference: str, tenant: str | None = None) -
     matches = Matches()
     postponed = _find_postponed(db, reference)
     # An unfinished event that matches by itself still has its names. The others were only a cause.
-    origins = _among(conn, receipts.c.receipt_id, postponed)
-    found = (postponed - origins).union(
+    origins = _existing_ids(conn, receipts.c.receipt_id, postponed)
+    ids = (postponed - origins).union(
         subjects_named(conn, reference, limit=None, is_certain=True), _find_by_key(conn, reference)
     )
     if tenant is not None:
-        own = {id for id, owner in tenants_of(conn, found | origins).items() if owner == tenant}
-        found = found & own
-        origins = origins & own
-    matches.effects = _among(conn, effects.c.effect_id, found)
-    matches.receipts = _among(conn, receipts.c.receipt_id, found)
-    matches.messages = _among(conn, all_tasks.c.task_id, found)
+        tenant_ids = {
+            id for id, owner in tenants_of(conn, ids | origins).items() if owner == tenant
+        }
+        ids = ids & tenant_ids
+        origins = origins & tenant_ids
+    matches.effects = _existing_ids(conn, effects.c.effect_id, ids)
+    matches.receipts = _existing_ids(conn, receipts.c.receipt_id, ids)
+    matches.messages = _existing_ids(conn, all_tasks.c.task_id, ids)
     # The event that caused an effect is erased too. Its other effects are not, as they concern
     # other subjects.
     origins |= {
         UUID(row.cause_id)
-        for row in _rows(conn, effect_causes.c.effect_id, matches.effects)
+        for row in _select_rows(conn, effect_causes.c.effect_id, matches.effects)
         if row.cause_kind == "receipt"
     }
     _add_consequences(conn, matches)
-    matches.receipts |= _among(conn, receipts.c.receipt_id, origins)  # some may have been deleted
-    matches.needed = set(_needed(conn, matches))
+    matches.receipts |= _existing_ids(
+        conn, receipts.c.receipt_id, origins
+    )  # some may have been deleted
+    matches.needed = set(_find_needed(conn, matches))
     return matches
 
 
@@ -121,16 +125,16 @@ def _find_by_key(conn: Connection, reference: str) -> Iterator[UUID]:
     calls = select(*effects.c["effect_id", "function", "effect_key", "tenant"])
     for query, payload in ((jobs, all_tasks.c.body), (calls, effects.c.payload)):
         id_column = query.selected_columns[0]
-        for id, function, stored, tenant in conn.execute(query):
-            key, _ = split_scoped(stored or "")
-            sought = reference if tenant is None else reference.removeprefix(f"{tenant}:")
-            if sought.rpartition("/")[2] not in key:
+        for id, function, stored_key, tenant in conn.execute(query):
+            key, _ = split_scoped(stored_key or "")
+            search_text = reference if tenant is None else reference.removeprefix(f"{tenant}:")
+            if search_text.rpartition("/")[2] not in key:
                 continue
             naming = namings.get(function) or subscriptions.Naming(function)
             prefixed = [f"{prefix}/{key}" for prefix in (naming.about, *naming.names)]
             read_argument = partial(_read_argument, conn, select(payload).where(id_column == id))
-            is_whole_key = key in (reference, sought) or sought in prefixed
-            if is_whole_key or has_part(naming.key_template, key, sought, read_argument):
+            is_whole_key = key in (reference, search_text) or search_text in prefixed
+            if is_whole_key or has_part(naming.key_template, key, search_text, read_argument):
                 yield id
 
 
@@ -151,9 +155,9 @@ def _add_consequences(conn: Connection, matches: Matches) -> None:
     others = matches.receipts | matches.effects
     tasks = set(matches.messages)
     while others or tasks:
-        jobs = [row for row in _rows(conn, all_tasks.c.task_id, tasks) if row.kind == "job"]
+        jobs = [row for row in _select_rows(conn, all_tasks.c.task_id, tasks) if row.kind == "job"]
         causes = {*map(str, others), *(f"{row.function}/{row.key}" for row in jobs)}
-        others = {row.effect_id for row in _rows(conn, effect_causes.c.cause_id, causes)}
+        others = {row.effect_id for row in _select_rows(conn, effect_causes.c.cause_id, causes)}
         tasks = {id for cause in causes for id in tasks_by_cause.get(hash_text(cause), ())}
         others -= matches.effects
         tasks -= matches.messages
@@ -193,26 +197,26 @@ def forget(
     """
 
     def work() -> tuple[Details, Details]:
-        matches.needed = set(_needed(db.conn, matches))
+        matches.needed = set(_find_needed(db.conn, matches))
         finished = {name: sorted(getattr(matches, name) - matches.needed) for name in _PARTS}
-        every = [id for ids in finished.values() for id in ids]
-        every += [row.task_id for row in _rows(db.conn, all_tasks.c.cause_id, every)]
+        all_ids = [id for ids in finished.values() for id in ids]
+        all_ids += [row.task_id for row in _select_rows(db.conn, all_tasks.c.cause_id, all_ids)]
         # First, because decisions are found by the names that are erased next.
-        decisions = _erase_audit(db.conn, every, reference, tenant) if with_names else 0
+        decisions = _erase_audit(db.conn, all_ids, reference, tenant) if with_names else 0
         for page in _pages(finished["receipts"]):
-            receipt_payloads(db, page)
+            erase_receipt_payloads(db, page)
             if with_names:
-                receipt_identities(db.conn, page)
+                erase_receipt_identities(db.conn, page)
         for page in _pages(finished["effects"]):
-            effect_payloads(db.conn, page)
+            erase_effect_payloads(db.conn, page)
             if with_names:
-                matches.needed |= effect_identities(db, page)
+                matches.needed |= erase_effect_identities(db, page)
         for page in _pages(finished["messages"]):
-            message_bodies(db.conn, page)
-        for page in _pages(every):
-            notes(db.conn, page)
+            erase_message_bodies(db.conn, page)
+        for page in _pages(all_ids):
+            erase_incident_notes(db.conn, page)
             if with_names:
-                task_identities(db, page)
+                erase_task_identities(db, page)
         return {}, {
             **{name: len(ids) for name, ids in finished.items()},
             "needed": len(matches.needed),
@@ -239,43 +243,51 @@ def _erase_audit(conn: Connection, ids: Sequence[UUID], reference: str, tenant: 
         conn.execute(update(audit_log).where(audit_log.c.subject.in_(subjects)).values(reason=""))
         query = select(incidents).where(incidents.c.subject_id.in_(page))
         rows = conn.execute(query).mappings().all()
-        names.update(one.about for one in map(Subjects(conn, rows).describe, rows))
-    decided = select(*audit_log.c["action_id", "before"]).where(audit_log.c.action.startswith(VERB))
-    found = [
-        id for id, before in conn.execute(decided) if details_of(before).get("subject") in names
+        names.update(subject.about for subject in map(Subjects(conn, rows).describe, rows))
+    decisions = select(*audit_log.c["action_id", "before"]).where(
+        audit_log.c.action.startswith(VERB)
+    )
+    decision_ids = [
+        id for id, before in conn.execute(decisions) if details_of(before).get("subject") in names
     ]
-    for page in _pages(found):
-        emptied = update(audit_log).values(reason="", before="", after="")
-        conn.execute(emptied.where(audit_log.c.action_id.in_(page)))
-    return len(found)
+    for page in _pages(decision_ids):
+        statement = update(audit_log).values(reason="", before="", after="")
+        conn.execute(statement.where(audit_log.c.action_id.in_(page)))
+    return len(decision_ids)
 
 
-def _needed(conn: Connection, matches: Matches) -> Iterator[UUID]:
+def _find_needed(conn: Connection, matches: Matches) -> Iterator[UUID]:
     """Yield the ids of the matched items that are still in use, and so cannot be erased yet."""
-    for row in _rows(conn, all_tasks.c.cause_id, matches.receipts | matches.effects):
+    for row in _select_rows(conn, all_tasks.c.cause_id, matches.receipts | matches.effects):
         if row.state not in ("done", "cancelled"):
             yield row.cause_id
-    for row in _rows(conn, quarantine.c.receipt_id, matches.receipts):
+    for row in _select_rows(conn, quarantine.c.receipt_id, matches.receipts):
         if row.decision == "open":
             yield row.receipt_id
-    for row in _rows(conn, effects.c.effect_id, matches.effects):
+    for row in _select_rows(conn, effects.c.effect_id, matches.effects):
         is_held = row.reason == EffectReason.UNEXPECTED_STATUS
         if row.state not in TERMINAL or row.is_contradicted or is_held:
             yield row.effect_id
-    for row in _rows(conn, all_tasks.c.task_id, matches.messages):
+    for row in _select_rows(conn, all_tasks.c.task_id, matches.messages):
         if row.state not in ("done", "cancelled"):
             yield row.task_id
 
 
-def _among(conn: Connection, id: ColumnElement[Any], ids: Collection[UUID]) -> set[UUID]:
-    return {getattr(row, id.name) for row in _rows(conn, id, ids)}
+def _existing_ids(conn: Connection, id: ColumnElement[Any], ids: Collection[UUID]) -> set[UUID]:
+    return {getattr(row, id.name) for row in _select_rows(conn, id, ids)}
 
 
-def _rows(conn: Connection, column: ColumnElement[Any], values: Iterable[Any]) -> Iterator[Any]:
+def _select_rows(
+    conn: Connection, column: ColumnElement[Any], values: Iterable[Any]
+) -> Iterator[Any]:
     """Yield the rows of ``column``'s table where it has one of ``values``. Omit payload columns."""
-    shown = [one for one in column.table.c if not isinstance(one.type, Payload | PayloadText)]
+    columns = [
+        candidate
+        for candidate in column.table.c
+        if not isinstance(candidate.type, Payload | PayloadText)
+    ]
     for page in _pages(sorted(values)):
-        yield from conn.execute(select(*shown).where(column.in_(page)))
+        yield from conn.execute(select(*columns).where(column.in_(page)))
 
 
 def _pages(values: Sequence[Any]) -> Iterator[Sequence[Any]]:
@@ -286,7 +298,7 @@ def _pages(values: Sequence[Any]) -> Iterator[Sequence[Any]]:
 # --- Erasing rows in place
 
 DIGEST_PREFIX: Final = "sha256:"
-_STANDING: Final = (
+_STILL_FINISHED: Final = (
     effects.c.state.in_([state.value for state in TERMINAL]),
     effects.c.is_contradicted.is_(False),
 )
@@ -295,7 +307,7 @@ between.
 """
 
 
-def receipt_payloads(db: AppConnection, ids: Sequence[UUID]) -> None:
+def erase_receipt_payloads(db: AppConnection, ids: Sequence[UUID]) -> None:
     """Erase the bodies and headers of the stored events with these row ids.
 
     Also erase the bodies of conflicting redeliveries, and of finished outbox messages that the
@@ -316,7 +328,7 @@ def receipt_payloads(db: AppConnection, ids: Sequence[UUID]) -> None:
         .where(quarantine.c.receipt_id.in_(ids), quarantine.c.decision != "open")
         .values(detail="")
     )
-    _passed_on(db.conn, ids)
+    _erase_caused_tasks(db.conn, ids)
     db.conn.execute(
         update(receipts)
         .where(receipts.c.receipt_id.in_(ids), receipts.c.erased_level < 1)
@@ -324,7 +336,7 @@ def receipt_payloads(db: AppConnection, ids: Sequence[UUID]) -> None:
     )
 
 
-def receipt_identities(conn: Connection, ids: Sequence[UUID]) -> None:
+def erase_receipt_identities(conn: Connection, ids: Sequence[UUID]) -> None:
     """Erase the sender's event id, the subject and other identifying fields of these stored events.
 
     A hash of each id remains, so duplicates are still detected.
@@ -342,7 +354,7 @@ def receipt_identities(conn: Connection, ids: Sequence[UUID]) -> None:
     conn.execute(update(receipts).where(*is_rejected).values(disposition_reason=""))
 
 
-def effect_payloads(conn: Connection, ids: Sequence[UUID]) -> None:
+def erase_effect_payloads(conn: Connection, ids: Sequence[UUID]) -> None:
     """Erase the arguments, results and errors of these effects.
 
     The hashes of their arguments remain.
@@ -351,26 +363,28 @@ def effect_payloads(conn: Connection, ids: Sequence[UUID]) -> None:
         return
     conn.execute(
         update(effects)
-        .where(effects.c.effect_id.in_(ids), effects.c.erased_level < 1, *_STANDING)
+        .where(effects.c.effect_id.in_(ids), effects.c.erased_level < 1, *_STILL_FINISHED)
         .values(payload=None, result=None, traceparent=None, erased_level=1)
     )
-    _attempt_errors(conn, ids)
+    _erase_attempt_errors(conn, ids)
     conn.execute(
         update(reconciliations).where(reconciliations.c.effect_id.in_(ids)).values(evidence=None)
     )
-    _passed_on(conn, ids)
+    _erase_caused_tasks(conn, ids)
 
 
-def effect_identities(db: AppConnection, ids: Sequence[UUID]) -> set[UUID]:
+def erase_effect_identities(db: AppConnection, ids: Sequence[UUID]) -> set[UUID]:
     """Erase the keys of these finished effects, and return the ids of those whose order key is in use.
 
     An id that the API returned, such as a refund id, is replaced with its hash.
     """
     conn = db.conn
-    query = select(*compacted.COLUMNS, effects.c.api_ref)
-    found: Sequence[Any] = conn.execute(query.where(effects.c.effect_id.in_(ids), *_STANDING)).all()
-    rows = compacted.release_order(db, found)
-    markers.write(db, [one for row in rows for one in compacted.version_markers_of(row)])
+    query = select(*effect_markers.COLUMNS, effects.c.api_ref)
+    finished_rows: Sequence[Any] = conn.execute(
+        query.where(effects.c.effect_id.in_(ids), *_STILL_FINISHED)
+    ).all()
+    rows = effect_markers.release_order(db, finished_rows)
+    markers.write(db, [marker for row in rows for marker in effect_markers.version_markers_of(row)])
     unordered = dict.fromkeys(("order_domain", "order_key", "version", "order_policy"))
     for row in rows:
         reference = row.api_ref and reference_digest(row.api_ref)
@@ -382,17 +396,17 @@ def effect_identities(db: AppConnection, ids: Sequence[UUID]) -> set[UUID]:
     # The id of a job, as a cause, contains its key.
     is_by_job = effect_causes.c.effect_id.in_(ids), effect_causes.c.cause_kind == "job"
     conn.execute(delete(effect_causes).where(*is_by_job))
-    return {row.effect_id for row in found} - {row.effect_id for row in rows}
+    return {row.effect_id for row in finished_rows} - {row.effect_id for row in rows}
 
 
-def task_identities(db: AppConnection, ids: Sequence[UUID]) -> None:
+def erase_task_identities(db: AppConnection, ids: Sequence[UUID]) -> None:
     """Erase the keys of these tasks if they are finished. A job's key stays used, by a marker."""
     is_chosen = finished_tasks.c.task_id.in_(ids)
     db.conn.execute(update(finished_tasks).where(is_chosen).values(order_key=None, proof=None))
     jobs = select(*MARKER_COLUMNS).where(is_chosen, finished_tasks.c.kind == "job")
     for row in db.conn.execute(jobs).all():
-        if remaining := markers_of(db, row):
-            markers.write(db, remaining)
+        if key_markers := markers_of(db, row):
+            markers.write(db, key_markers)
             db.conn.execute(
                 update(finished_tasks)
                 .where(finished_tasks.c.task_id == row.task_id)
@@ -400,7 +414,7 @@ def task_identities(db: AppConnection, ids: Sequence[UUID]) -> None:
             )
 
 
-def message_bodies(conn: Connection, ids: Sequence[UUID]) -> None:
+def erase_message_bodies(conn: Connection, ids: Sequence[UUID]) -> None:
     """Erase the bodies, errors and tracebacks of these finished jobs and outbox messages.
 
     The digests of their arguments remain.
@@ -411,12 +425,12 @@ def message_bodies(conn: Connection, ids: Sequence[UUID]) -> None:
             .where(finished_tasks.c.task_id.in_(ids))
             .values(body=None, last_error=None)
         )
-        _attempt_errors(conn, ids)
+        _erase_attempt_errors(conn, ids)
 
 
-def _attempt_errors(conn: Connection, ids: Sequence[UUID] | Select[Any]) -> None:
-    erased = update(attempts).values(request=None, error=None, traceback=None)
-    conn.execute(erased.where(attempts.c.task_id.in_(ids)))
+def _erase_attempt_errors(conn: Connection, ids: Sequence[UUID] | Select[Any]) -> None:
+    statement = update(attempts).values(request=None, error=None, traceback=None)
+    conn.execute(statement.where(attempts.c.task_id.in_(ids)))
 
 
 def reference_digest(reference: str) -> str:
@@ -430,7 +444,7 @@ def reference_digest(reference: str) -> str:
     return DIGEST_PREFIX + hashlib.sha256(reference.encode()).hexdigest()
 
 
-def notes(conn: Connection, ids: Sequence[UUID]) -> None:
+def erase_incident_notes(conn: Connection, ids: Sequence[UUID]) -> None:
     """Erase the free text of the closed incidents about these events, API calls or messages.
 
     An incident is a problem reported to operators. Its description and resolution note are erased.
@@ -444,13 +458,13 @@ def notes(conn: Connection, ids: Sequence[UUID]) -> None:
     )
 
 
-def _passed_on(conn: Connection, cause_ids: Sequence[UUID]) -> None:
+def _erase_caused_tasks(conn: Connection, cause_ids: Sequence[UUID]) -> None:
     """Erase the bodies of finished outbox messages caused by the given events or effects."""
     conn.execute(
         update(finished_tasks)
         .where(finished_tasks.c.cause_id.in_(cause_ids))
         .values(body=None, last_error=None)
     )
-    _attempt_errors(
+    _erase_attempt_errors(
         conn, select(finished_tasks.c.task_id).where(finished_tasks.c.cause_id.in_(cause_ids))
     )

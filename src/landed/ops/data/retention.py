@@ -47,11 +47,11 @@ from landed.db.tables import (
 from landed.db.tables import tasks as task_rows
 from landed.effects.registry import effects_of
 from landed.effects.rules.states import TERMINAL, EffectReason
-from landed.effects.store import markers as compacted
+from landed.effects.store import markers as effect_markers
 from landed.idempotency.key_store import KeyStore
-from landed.inbox import compacted as compacted_events
+from landed.inbox import compacted
 from landed.inbox.registry import sources_of
-from landed.ops.data.erasure import effect_payloads
+from landed.ops.data.erasure import erase_effect_payloads
 from landed.worker.definitions.registry import Registry
 from landed.worker.store import tasks
 from landed.worker.store.incidents import IS_OPEN
@@ -145,8 +145,8 @@ def days(seconds: float) -> str:
 # --- Sweeps
 
 
-class Position(NamedTuple):
-    """The progress of a sweep. ``Position()`` is its start."""
+class SweepPosition(NamedTuple):
+    """The progress of a sweep. ``SweepPosition()`` is its start."""
 
     stage: int = 0
     after: tuple[int, Any] | None = None
@@ -154,8 +154,8 @@ class Position(NamedTuple):
 
 
 def sweep(
-    db: AppConnection, policy: RetentionPolicy, position: Position
-) -> tuple[int, Position | None]:
+    db: AppConnection, policy: RetentionPolicy, position: SweepPosition
+) -> tuple[int, SweepPosition | None]:
     """Delete one batch of expired rows. Any number of workers may do this concurrently.
 
     Returns:
@@ -167,8 +167,8 @@ def sweep(
         batch = _Batch(db, before_us, position.after)
         count = _STAGES[position.stage](batch)
         if batch.is_full:
-            return count, Position(position.stage, batch.after)
-        position = Position(position.stage + 1)
+            return count, SweepPosition(position.stage, batch.after)
+        position = SweepPosition(position.stage + 1)
         if count:
             return count, position
     return 0, None
@@ -202,8 +202,10 @@ class _Batch:
         conn, (id,) = self.db.conn, columns[0].table.primary_key
         if ids and is_postgres(conn.dialect):
             # The conditions read other tables, so they are checked again once the locks are held.
-            free = select(id).where(id.in_(ids), *conditions).with_for_update(skip_locked=True)
-            ids = conn.scalars(free).all()
+            lock_query = (
+                select(id).where(id.in_(ids), *conditions).with_for_update(skip_locked=True)
+            )
+            ids = conn.scalars(lock_query).all()
         return conn.execute(select(*columns).where(id.in_(ids), *conditions)).all() if ids else []
 
     def delete(self, ids: Sequence[Any], *columns: Column[Any]) -> None:
@@ -214,10 +216,10 @@ class _Batch:
     def has_recent_incident(self, id: Column[UUID]) -> ColumnElement[bool]:
         """Return a condition: the row has an incident that is open or has not expired."""
         is_recent = IS_OPEN | (incidents.c.closed_at > self.before_us)
-        return _any(incidents.c.subject_id == uuid_text(self.db.conn, id), is_recent)
+        return _exists(incidents.c.subject_id == uuid_text(self.db.conn, id), is_recent)
 
 
-def _any(*conditions: ColumnElement[bool]) -> ColumnElement[bool]:
+def _exists(*conditions: ColumnElement[bool]) -> ColumnElement[bool]:
     """Return ``EXISTS``, which OFFSET keeps PostgreSQL from turning into a join with a table scan."""
     return select(1).where(*conditions).offset(literal_column("0")).exists()
 
@@ -235,14 +237,16 @@ def _delete_tasks(batch: _Batch) -> int:
         batch.oldest(finished_tasks.c.finished_at, text(FINISHED_STATES)),
         tasks.MARKER_COLUMNS,
         # A duplicate that was enqueued while this task finished is stopped only by this row.
-        ~_any(tasks.has_key(task_rows, finished_tasks.c)),
+        ~_exists(tasks.has_key(task_rows, finished_tasks.c)),
         ~batch.has_recent_incident(finished_tasks.c.task_id),
-        ~_any(receipts.c.receipt_id == finished_tasks.c.cause_id, receipts.c.finished_at.is_(None)),
+        ~_exists(
+            receipts.c.receipt_id == finished_tasks.c.cause_id, receipts.c.finished_at.is_(None)
+        ),
         # A rerun must know which handlers an operator has discarded, for as long as the event exists.
         (finished_tasks.c.kind != "handler")
-        | ~_any(other.c.cause_id == finished_tasks.c.cause_id, *is_discarded),
+        | ~_exists(other.c.cause_id == finished_tasks.c.cause_id, *is_discarded),
     )
-    markers.write(batch.db, [one for row in rows for one in tasks.markers_of(batch.db, row)])
+    markers.write(batch.db, [marker for row in rows for marker in tasks.markers_of(batch.db, row)])
     ids = [row.task_id for row in rows]
     batch.delete(ids, attempts.c.task_id, finished_tasks.c.task_id)
     return len(ids)
@@ -254,20 +258,20 @@ def _delete_effects(batch: _Batch) -> int:
     is_given_up = effects.c.reason.is_not_distinct_from(EffectReason.GIVEN_UP.value)
     rows = batch.lock(
         batch.oldest(effects.c.finished_at, effects.c.finished_at.is_not(None)),
-        compacted.COLUMNS,
+        effect_markers.COLUMNS,
         effects.c.state.in_([state.value for state in TERMINAL]),
         effects.c.is_contradicted.is_(False),
         ~is_given_up | (effects.c.erased_level == 0),
         ~batch.has_recent_incident(id),
-        ~_any(task_rows.c.cause_id == id),
-        ~_any(finished_tasks.c.cause_id == id),
+        ~_exists(task_rows.c.cause_id == id),
+        ~_exists(finished_tasks.c.cause_id == id),
     )
     # The outcome of an abandoned effect is still unknown, so its history is retained.
     abandoned = [row.effect_id for row in rows if row.reason == EffectReason.GIVEN_UP.value]
-    effect_payloads(db.conn, abandoned)
-    rows = compacted.release_order(db, [row for row in rows if row.effect_id not in abandoned])
-    markers.write(db, [marker for row in rows for marker in compacted.markers_of(row)])
-    markers.write(db, compacted.call_markers_of(db, rows))
+    erase_effect_payloads(db.conn, abandoned)
+    rows = effect_markers.release_order(db, [row for row in rows if row.effect_id not in abandoned])
+    markers.write(db, [marker for row in rows for marker in effect_markers.markers_of(row)])
+    markers.write(db, effect_markers.call_markers_of(db, rows))
     ids = [row.effect_id for row in rows]
     batch.delete(
         ids, attempts.c.task_id, reconciliations.c.effect_id, effect_causes.c.effect_id, id
@@ -278,16 +282,16 @@ def _delete_effects(batch: _Batch) -> int:
 def _delete_events(batch: _Batch) -> int:
     db = batch.db
     id = receipts.c.receipt_id
-    old = batch.oldest(receipts.c.finished_at, receipts.c.finished_at.is_not(None))
-    if not old:
+    expired_ids = batch.oldest(receipts.c.finished_at, receipts.c.finished_at.is_not(None))
+    if not expired_ids:
         return 0
     rows = batch.lock(
-        old,
-        compacted_events.COLUMNS,
+        expired_ids,
+        compacted.COLUMNS,
         receipts.c.finished_at <= batch.before_us,
         ~batch.has_recent_incident(id),
-        ~_any(task_rows.c.cause_id == id),
-        ~_any(
+        ~_exists(task_rows.c.cause_id == id),
+        ~_exists(
             finished_tasks.c.cause_id == id,
             (finished_tasks.c.kind != "handler")
             | (finished_tasks.c.finished_at > batch.before_us)
@@ -295,13 +299,13 @@ def _delete_events(batch: _Batch) -> int:
         ),
         # An effect that still has its payload is unfinished, under review, or not old enough.
         ~has_caused(db.conn, (effects.c.erased_level == 0) | effects.c.finished_at.is_(None)),
-        ~_any(quarantine.c.receipt_id == id, quarantine.c.decision == "open"),
+        ~_exists(quarantine.c.receipt_id == id, quarantine.c.decision == "open"),
     )
-    compacted_events.write_markers(db, rows)
+    compacted.write_markers(db, rows)
     ids = [row.receipt_id for row in rows]
-    handled = select(finished_tasks.c.task_id).where(finished_tasks.c.cause_id.in_(ids))
-    batch.delete(db.conn.scalars(handled).all(), attempts.c.task_id, finished_tasks.c.task_id)
-    batch.delete(ids, *(t.c.receipt_id for t in (receipt_conflicts, quarantine)), id)
+    handler_tasks = select(finished_tasks.c.task_id).where(finished_tasks.c.cause_id.in_(ids))
+    batch.delete(db.conn.scalars(handler_tasks).all(), attempts.c.task_id, finished_tasks.c.task_id)
+    batch.delete(ids, *(table.c.receipt_id for table in (receipt_conflicts, quarantine)), id)
     return len(ids)
 
 
@@ -359,7 +363,7 @@ def finish_receipts(db: AppConnection, *, limit: int = 500) -> int:
         .where(
             receipts.c.finished_at.is_(None),
             receipts.c.disposition.in_(["accepted", "released"]),
-            ~_any(task_rows.c.cause_id == receipts.c.receipt_id),
+            ~_exists(task_rows.c.cause_id == receipts.c.receipt_id),
             ~has_caused(db.conn, effects.c.state.not_in(_TERMINAL)),
         )
         .order_by(receipts.c.received_at)
@@ -408,9 +412,9 @@ async def expiring_responses(store: KeyStore, *, is_due_now: bool) -> AsyncItera
                 )
             await asyncio.sleep(_HOUR_S)
 
-    erasing = asyncio.create_task(erase_every_hour())
+    erasure_task = asyncio.create_task(erase_every_hour())
     try:
         yield
     finally:
-        erasing.cancel()
-        await asyncio.wait([erasing])
+        erasure_task.cancel()
+        await asyncio.wait([erasure_task])

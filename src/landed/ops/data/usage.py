@@ -35,15 +35,15 @@ class TableUsage(NamedTuple):
 def usage(conn: Connection) -> list[TableUsage]:
     """Return the size of each table, largest first. Counting the rows reads every table."""
     schema = SCHEMA if is_postgres(conn.dialect) else "main"
-    found = []
-    for table, size in _sizes(conn):
+    tables = []
+    for table, size in _read_sizes(conn):
         if table.startswith(PREFIX) and (policy := POLICIES.get(table.removeprefix(PREFIX))):
             rows = conn.scalar(text(f"SELECT count(*) FROM {schema}.{table}"))  # noqa: S608  # a name from POLICIES
-            found.append(TableUsage(table, rows, size, policy))
-    return sorted(found, key=lambda one: (-(one.bytes or 0), one.table))
+            tables.append(TableUsage(table, rows, size, policy))
+    return sorted(tables, key=lambda entry: (-(entry.bytes or 0), entry.table))
 
 
-def _sizes(conn: Connection) -> list[Any]:
+def _read_sizes(conn: Connection) -> list[Any]:
     if is_postgres(conn.dialect):
         return list(conn.execute(_ON_POSTGRES))
     try:

@@ -29,7 +29,7 @@ STALLED_TIMEOUTS: Final = 3.75
 _LOG: Final = logging.getLogger("landed")
 
 
-class _Running(NamedTuple, Generic[T]):
+class _RunningRead(NamedTuple, Generic[T]):
     result: Future[T]
     pid: int
 
@@ -52,7 +52,7 @@ class SharedRead(Generic[T]):
         self._work = work
         self._prepare = prepare
         self._lock = threading.Lock()
-        self._running: WeakKeyDictionary[Runtime, _Running[T]] = WeakKeyDictionary()
+        self._running: WeakKeyDictionary[Runtime, _RunningRead[T]] = WeakKeyDictionary()
 
     def run(self, runtime: Runtime, *, timeout_s: float) -> T:
         """Start the application if necessary, and return the result of the read.
@@ -65,7 +65,7 @@ class SharedRead(Generic[T]):
         with self._lock:
             running = self._running.get(runtime)
             if running is None or running.result.done() or running.pid != os.getpid():
-                running = self._running[runtime] = _Running(Future(), os.getpid())
+                running = self._running[runtime] = _RunningRead(Future(), os.getpid())
                 arguments = runtime, running.result
                 threading.Thread(
                     target=self._read, args=arguments, name="landed probe", daemon=True

@@ -50,17 +50,17 @@ class BrokenInvariant(NamedTuple):
 
 def check(db: AppConnection) -> list[BrokenInvariant]:
     """Run all database consistency checks, and return those that failed. Nothing is written."""
-    found: list[BrokenInvariant] = []
+    violations: list[BrokenInvariant] = []
     for rule, detail, query in _queries(db.conn):
-        found += [
-            BrokenInvariant(rule, _shown(subject), detail)
+        violations += [
+            BrokenInvariant(rule, _format_subject(subject), detail)
             for subject in db.conn.execute(query.limit(SHOWN_MAX)).scalars()
         ]
-    found += _same_bytes_and_key(db)
-    return found
+    violations += _check_fingerprints_and_keys(db)
+    return violations
 
 
-def _shown(subject: object) -> str:
+def _format_subject(subject: object) -> str:
     return subject.hex() if isinstance(subject, bytes) else str(subject)
 
 
@@ -68,13 +68,13 @@ _Query = tuple[str, str, "Select[tuple[object]]"]
 
 
 def _queries(conn: Connection) -> Iterator[_Query]:
-    yield from _of_receipts(conn)
-    yield from _of_effects()
-    yield from _of_retention()
-    yield from _of_operators(conn)
+    yield from _receipt_queries(conn)
+    yield from _effect_queries()
+    yield from _retention_queries()
+    yield from _operator_queries(conn)
 
 
-def _of_receipts(conn: Connection) -> Iterator[_Query]:
+def _receipt_queries(conn: Connection) -> Iterator[_Query]:
     yield (
         "H9",
         "two receipts have the same event identity",
@@ -121,7 +121,7 @@ def _of_receipts(conn: Connection) -> Iterator[_Query]:
     )
 
 
-def _of_effects() -> Iterator[_Query]:
+def _effect_queries() -> Iterator[_Query]:
     yield (
         "E1",
         "two effects have the same idempotency key",
@@ -129,7 +129,7 @@ def _of_effects() -> Iterator[_Query]:
         .group_by(effects.c.idempotency_key)
         .having(func.count() > 1),
     )
-    begun = (
+    attempt_count = (
         select(func.count())
         .where(attempts.c.task_id == effects.c.effect_id)
         .correlate(effects)
@@ -138,7 +138,7 @@ def _of_effects() -> Iterator[_Query]:
     yield (
         "E8",
         "the attempt counter differs from the number of stored attempts",
-        select(effects.c.effect_id).where(effects.c.attempt_no != begun),
+        select(effects.c.effect_id).where(effects.c.attempt_no != attempt_count),
     )
     is_open = exists().where(
         attempts.c.task_id == effects.c.effect_id,
@@ -176,33 +176,40 @@ def _of_effects() -> Iterator[_Query]:
     yield (
         "E21",
         "the effect is completed without stored evidence",
-        select(effects.c.effect_id).where(_settled_without_evidence()),
+        select(effects.c.effect_id).where(_is_completed_without_evidence()),
     )
 
 
-def _settled_without_evidence() -> ColumnElement[bool]:
-    def has_outcome(*words: str) -> ColumnElement[bool]:
+def _is_completed_without_evidence() -> ColumnElement[bool]:
+    def has_outcome(*outcomes: str) -> ColumnElement[bool]:
         return exists().where(
             attempts.c.task_id == effects.c.effect_id,
-            or_(attempts.c.outcome.in_(words), attempts.c.late_outcome.in_(words)),
+            or_(attempts.c.outcome.in_(outcomes), attempts.c.late_outcome.in_(outcomes)),
         )
 
-    def found(*words: str) -> ColumnElement[bool]:
+    def has_finding(*results: str) -> ColumnElement[bool]:
         return exists().where(
             reconciliations.c.effect_id == effects.c.effect_id,
-            reconciliations.c.result.in_(words),
+            reconciliations.c.result.in_(results),
         )
 
     evidence = {
-        EffectState.CONFIRMED: or_(has_outcome("success"), found("present", "already_completed")),
+        EffectState.CONFIRMED: or_(
+            has_outcome("success"), has_finding("present", "already_completed")
+        ),
         EffectState.REJECTED: has_outcome("rejected"),
-        EffectState.FENCED: or_(has_outcome("fenced"), found("absent", "tombstoned")),
+        EffectState.FENCED: or_(has_outcome("fenced"), has_finding("absent", "tombstoned")),
         EffectState.CANCELLED: effects.c.reason.is_not(None),
     }
-    return or_(*(and_(effects.c.state == state.value, ~shown) for state, shown in evidence.items()))
+    return or_(
+        *(
+            and_(effects.c.state == state.value, ~has_evidence)
+            for state, has_evidence in evidence.items()
+        )
+    )
 
 
-def _of_retention() -> Iterator[_Query]:
+def _retention_queries() -> Iterator[_Query]:
     yield (
         "H37",
         "the event was erased before its work was completed",
@@ -222,7 +229,7 @@ def _of_retention() -> Iterator[_Query]:
     )
 
 
-def _of_operators(conn: Connection) -> Iterator[_Query]:
+def _operator_queries(conn: Connection) -> Iterator[_Query]:
     yield (
         "H42",
         "the quarantine was resolved without an actor or a reason",
@@ -242,7 +249,7 @@ def _of_operators(conn: Connection) -> Iterator[_Query]:
     )
 
 
-def _same_bytes_and_key(db: AppConnection) -> list[BrokenInvariant]:
+def _check_fingerprints_and_keys(db: AppConnection) -> list[BrokenInvariant]:
     """Recompute the payload hashes and idempotency keys of recent effects.
 
     Return any mismatches.
@@ -266,29 +273,29 @@ def _same_bytes_and_key(db: AppConnection) -> list[BrokenInvariant]:
         .order_by(effects.c.effect_id.desc())
         .limit(PAYLOADS_READ)
     )
-    broken = []
+    violations = []
     can_compare = has_digest_key(db)
     for row in rows:
         is_canonical = can_compare and isinstance(row.payload, bytes) and row.payload_form == JCS
         if is_canonical and _fingerprint(db, row.payload) != row.fingerprint:
-            broken.append(
+            violations.append(
                 BrokenInvariant(
                     "E3", str(row.effect_id), "the payload does not match its fingerprint"
                 )
             )
         # The key of a retry derives from that of the rejected effect, which may have been deleted.
         if row.effect_key is not None and (row.supersedes is None or row.rejected_key is not None):
-            named = (row.api, row.function, row.effect_key, row.tenant)
-            keys = [idempotency_key(read_installation_id(db), *named)]
+            identity = (row.api, row.function, row.effect_key, row.tenant)
+            keys = [idempotency_key(read_installation_id(db), *identity)]
             if row.rejected_key is not None:  # it is the retry of a rejected effect
                 keys.append(key_after(row.rejected_key))
             if row.idempotency_key not in keys:
-                broken.append(
+                violations.append(
                     BrokenInvariant(
                         "E3", str(row.effect_id), "the idempotency key differs from the derived one"
                     )
                 )
-    return broken[:SHOWN_MAX]
+    return violations[:SHOWN_MAX]
 
 
 def _fingerprint(db: AppConnection, payload: bytes) -> bytes:

@@ -29,8 +29,7 @@ from landed.ops.triage.incidents import IncidentList
 from landed.worker.definitions.registry import Registry
 from landed.worker.dispatch import restore_detection
 from landed.worker.runtime import Runtime
-from landed.worker.store import broker_status as brokers
-from landed.worker.store import counters, projection_cursors, tasks
+from landed.worker.store import broker_status, counters, projection_cursors, tasks
 from landed.worker.store.incidents import is_open
 
 if TYPE_CHECKING:
@@ -160,7 +159,7 @@ class _UnknownEffects(NamedTuple):
     oldest_us: int
 
 
-class _Snapshot(NamedTuple):
+class _MetricsSnapshot(NamedTuple):
     workers: int
     queues: list[stats.QueueStats]
     totals: counters.Counts
@@ -168,12 +167,12 @@ class _Snapshot(NamedTuple):
     incidents: int
     is_restored: bool
     alert_age_s: float
-    brokers: list[brokers.BrokerHealth]
+    brokers: list[broker_status.BrokerHealth]
     cursors: list[projection_cursors.ProjectionCursor]
 
 
-def _read(db: AppConnection) -> _Snapshot:
-    return _Snapshot(
+def _read_snapshot(db: AppConnection) -> _MetricsSnapshot:
+    return _MetricsSnapshot(
         sum(worker.is_alive for worker in stats.workers(db)),
         stats.queues(db),
         stats.totals(db),
@@ -183,7 +182,7 @@ def _read(db: AppConnection) -> _Snapshot:
             db.conn, kind=restore_detection.DATABASE_RESTORED, subject_id=restore_detection.SUBJECT
         ),
         state_changes.alert_age_us(db) / _US,
-        brokers.read_health(db),
+        broker_status.read_health(db),
         projection_cursors.load_cursors(db),
     )
 
@@ -197,14 +196,19 @@ def _read_unknown(db: AppConnection) -> list[_UnknownEffects]:
         effects.c.state == sql_literals("sending")[0],
         effects.c.first_unknown_attempt.is_not(None),
     )
-    both = (select(*effects.c[group], since).where(*one) for one in (is_unknown, is_resending))
-    found = union_all(*both).limit(stats.DEPTH_MAX).subquery()
-    query = select(*found.c[group], func.count(), db.now - func.min(found.c.since))
-    rows = db.conn.execute(query.group_by(*found.c[group]))
+    selects = (
+        select(*effects.c[group], since).where(*conditions)
+        for conditions in (is_unknown, is_resending)
+    )
+    unknown = union_all(*selects).limit(stats.DEPTH_MAX).subquery()
+    query = select(*unknown.c[group], func.count(), db.now - func.min(unknown.c.since))
+    rows = db.conn.execute(query.group_by(*unknown.c[group]))
     return [_UnknownEffects._make(row) for row in rows]
 
 
-_SNAPSHOT: Final = SharedRead(_read, unknown_requests.sweep_sync, priority=Priority.BACKGROUND)
+_SNAPSHOT: Final = SharedRead(
+    _read_snapshot, unknown_requests.sweep_sync, priority=Priority.BACKGROUND
+)
 
 
 class _Sample(NamedTuple):
@@ -215,7 +219,7 @@ class _Sample(NamedTuple):
     le: str | None = None
 
 
-def _declared(registry: Registry) -> Iterator[tuple[str, str, str]]:
+def _registered_functions(registry: Registry) -> Iterator[tuple[str, str, str]]:
     """Yield the kind, name and queue of each function.
 
     Their series start at 0, because ``increase()`` misses the first sample of a new series.
@@ -230,14 +234,18 @@ def _declared(registry: Registry) -> Iterator[tuple[str, str, str]]:
         yield "publication", name, tasks.queue_of("message", name)
 
 
-def _gauges(snapshot: _Snapshot, registry: Registry) -> Iterator[_Sample]:
+def _gauges(snapshot: _MetricsSnapshot, registry: Registry) -> Iterator[_Sample]:
     yield _Sample(WORKERS, (), snapshot.workers)
     yield _Sample(INCIDENTS, (), snapshot.incidents)
     yield _Sample(RESTORED, (), snapshot.is_restored)
     yield _Sample(ALERT_AGE, (), snapshot.alert_age_s)
-    queues = {(queue, name): (0, 0, 0.0) for _, name, queue in _declared(registry)}
-    for one in snapshot.queues:
-        queues[one.queue, one.function] = one.due, one.scheduled, one.oldest_due_s
+    queues = {(queue, name): (0, 0, 0.0) for _, name, queue in _registered_functions(registry)}
+    for queue_stats in snapshot.queues:
+        queues[queue_stats.queue, queue_stats.function] = (
+            queue_stats.due,
+            queue_stats.scheduled,
+            queue_stats.oldest_due_s,
+        )
     for labels, values in sorted(queues.items()):
         for metric, value in zip((QUEUE_DEPTH, QUEUE_SCHEDULED, QUEUE_AGE), values, strict=True):
             yield _Sample(metric, labels, value)
@@ -269,7 +277,7 @@ def _counters(totals: counters.Counts, registry: Registry) -> Iterator[_Sample]:
     attempts: Counter[tuple[str, str, str]] = Counter()
     buckets: defaultdict[tuple[str, str], Counter[int]] = defaultdict(Counter)
     durations_us: Counter[tuple[str, str]] = Counter()
-    for kind, name, _ in _declared(registry):
+    for kind, name, _ in _registered_functions(registry):
         attempts.update({(kind, name, outcome): 0 for outcome in _POSSIBLE_OUTCOMES[kind]})
         buckets[kind, name] = Counter()
     for name in effects_of(registry).find_tolerant():
@@ -287,10 +295,12 @@ def _counters(totals: counters.Counts, registry: Registry) -> Iterator[_Sample]:
         yield _Sample(ATTEMPTS, labels, count)
     bounds = [*(str(ms / 1000) for ms in counters.BUCKETS_MS), "+Inf"]
     for function, counts in sorted(buckets.items()):
-        below = list(accumulate(counts[ms] for ms in (*counters.BUCKETS_MS, counters.UNBOUNDED)))
-        for bound, count in zip(bounds, below, strict=True):
+        cumulative = list(
+            accumulate(counts[ms] for ms in (*counters.BUCKETS_MS, counters.UNBOUNDED))
+        )
+        for bound, count in zip(bounds, cumulative, strict=True):
             yield _Sample(DURATION, function, count, "_bucket", bound)
-        yield _Sample(DURATION, function, below[-1], "_count")
+        yield _Sample(DURATION, function, cumulative[-1], "_count")
         yield _Sample(DURATION, function, durations_us[function] / _US, "_sum")
 
 

@@ -64,8 +64,8 @@ def scrape(*runtimes: Runtime) -> Reply:
 
 def _has_token(authorization: str) -> bool:
     token = read_setting(_TOKEN).strip()
-    scheme, _, given = authorization.partition(" ")
+    scheme, _, credentials = authorization.partition(" ")
     is_equal = hmac.compare_digest(
-        given.strip().encode(errors="replace"), token.encode(errors="replace")
+        credentials.strip().encode(errors="replace"), token.encode(errors="replace")
     )
     return bool(token) and scheme.lower() == "bearer" and is_equal

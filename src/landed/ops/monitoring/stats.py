@@ -179,18 +179,18 @@ def _build_queues(parts: StatementParts) -> Select[*tuple[Any, ...]]:
     # PostgreSQL uses a volatile clock as an index bound only if it is in a subquery.
     now = select(parts.now).scalar_subquery()
 
-    def first(limit: int, *conditions: ColumnElement[bool]) -> Select[Any]:
+    def select_earliest(limit: int, *conditions: ColumnElement[bool]) -> Select[Any]:
         is_same = entry.queue == names.c.queue, entry.function == names.c.function
         ordered = select(entry.ready_at).where(*is_same, *conditions).order_by(entry.ready_at)
         return ordered.limit(literal_column(str(limit))).correlate(names)
 
     def count(condition: ColumnElement[bool]) -> Any:
-        counted = first(DEPTH_MAX, condition).subquery()
-        return select(func.count()).select_from(counted).scalar_subquery()
+        rows = select_earliest(DEPTH_MAX, condition).subquery()
+        return select(func.count()).select_from(rows).scalar_subquery()
 
     is_due = entry.ready_at <= now
     is_waiting = (func.coalesce(entry.lease_until, 0) < now) & entry.run_lock.is_(None)
-    oldest = first(1, is_due, is_waiting).scalar_subquery()
+    oldest = select_earliest(1, is_due, is_waiting).scalar_subquery()
     return select(names, count(is_due), count(entry.ready_at > now), now - oldest)
 
 

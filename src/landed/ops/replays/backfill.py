@@ -167,14 +167,14 @@ class Backfill:
 
     def count(self, line: Line, results: Results) -> None:
         """Add the results of a line's events to the report."""
-        for one in results:
-            if isinstance(one, RejectedDelivery):
+        for result in results:
+            if isinstance(result, RejectedDelivery):
                 self.report.counts["rejected"] += 1
                 self.report.rejected.append(
-                    {"line": line.number, "reason": one.reason, "detail": one.detail}
+                    {"line": line.number, "reason": result.reason, "detail": result.detail}
                 )
             else:
-                self.report.counts[disposition_name(one)] += 1
+                self.report.counts[disposition_name(result)] += 1
 
 
 def store(db: AppConnection, admitted: AdmittedDelivery) -> Results:

@@ -81,9 +81,11 @@ class DryRun:
                 if isinstance(arrival, NewReceipt) and isinstance(result, StoredReceipt):
                     identity = identity_of(db, arrival)
                     digest = arrival.fingerprint.digest
-                    if (first := self._fingerprints.get(identity)) is not None:
+                    if (first_digest := self._fingerprints.get(identity)) is not None:
                         # A real run would have stored the earlier delivery of this event in the file.
-                        backfill.report.counts["duplicate" if first == digest else "conflict"] += 1
+                        backfill.report.counts[
+                            "duplicate" if first_digest == digest else "conflict"
+                        ] += 1
                         continue
                     self._fingerprints[identity] = digest
                     if result.disposition == "accepted":
@@ -155,7 +157,7 @@ class DryRun:
         registry = self._registry
         receipt_id = str(row.receipt_id)
         existing = _effects_caused_only_by(db.conn, receipt_id)
-        begun = db.conn.get_transaction()
+        transaction = db.conn.get_transaction()
         for name in handlers:
             handler = registry.handlers[name]
             if isinstance(handler.function, NonAtomicHandler):  # its commits would be real
@@ -182,7 +184,7 @@ class DryRun:
                 # New effects are listed separately.
                 self.tasks += [line for line in ids.report if not line.startswith("new effect ")]
             except Exception as e:  # a handler's exception is part of the result
-                if db.conn.get_transaction() is not begun or not db.conn.in_transaction():
+                if db.conn.get_transaction() is not transaction or not db.conn.in_transaction():
                     raise  # the writes of the next handler could be committed
                 if savepoint.is_active:
                     savepoint.rollback()

@@ -26,7 +26,7 @@ def read_manifest(path: Path) -> list[Identity]:
     Raises:
         ConfigurationError: The file cannot be read, or a line has another form.
     """
-    listed: dict[Identity, None] = {}
+    identities: dict[Identity, None] = {}
     for number, text in read_lines(path):
         try:
             parsed = json.loads(text)
@@ -34,12 +34,12 @@ def read_manifest(path: Path) -> list[Identity]:
             parsed = None
         match parsed:
             case [str(source), str(id) | int(id)] if f"{source}{id}".isprintable():
-                listed[source, str(id)] = None
+                identities[source, str(id)] = None
             case _:
                 raise ConfigurationError(
                     f'{path}, line {number}: expected a JSON array such as ["stripe", "evt_1"].'
                 )
-    return list(listed)
+    return list(identities)
 
 
 def find_missing(db: AppConnection, source: str, manifest: Sequence[Identity]) -> list[Identity]:
@@ -50,19 +50,19 @@ def find_missing(db: AppConnection, source: str, manifest: Sequence[Identity]) -
             db.context.identity_digest(source, event_source, id): (event_source, id)
             for event_source, id in manifest[start : start + _PAGE]
         }
-        held = set(
+        known_digests = set(
             db.conn.execute(
                 select(receipts.c.identity_digest).where(receipts.c.identity_digest.in_(page))
             ).scalars()
         )
-        held |= set(markers.find_all(db.conn, page.keys() - held))
-        absent = [item for digest, item in page.items() if digest not in held]
+        known_digests |= set(markers.find_all(db.conn, page.keys() - known_digests))
+        absent = [item for digest, item in page.items() if digest not in known_digests]
         # A manifest names no tenants, which are part of the digest.
         of_tenants = select(receipts.c.event_source, receipts.c.event_id).where(
             receipts.c.event_id.in_([id for _, id in absent]),
             receipts.c.source == source,
             receipts.c.tenant.is_not(None),
         )
-        named = set(map(tuple, db.conn.execute(of_tenants))) if absent else set()
-        missing += [item for item in absent if item not in named]
+        tenant_events = set(map(tuple, db.conn.execute(of_tenants))) if absent else set()
+        missing += [item for item in absent if item not in tenant_events]
     return missing

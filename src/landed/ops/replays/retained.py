@@ -70,7 +70,7 @@ class Replay:
             for at_us in (selection.since_us, selection.until_us)
         )
         id = receipts.c.receipt_id
-        query = _replayable().where(receipts.c.source == source, id >= first, id < last)
+        query = _select_replayable().where(receipts.c.source == source, id >= first, id < last)
         if selection.type is not None:
             query = query.where(receipts.c.type == selection.type)
         self._ids = database.read_sync(lambda db: db.conn.scalars(query.order_by(id)).all())
@@ -128,8 +128,8 @@ def choose_handlers(
     if event is None or event.body is None:
         return []
     query = select(*all_tasks.c["function", "state"]).order_by(all_tasks.c.task_id)
-    is_its = all_tasks.c.cause_id == event.receipt_id, all_tasks.c.kind != "message"
-    states: dict[str, str] = dict(conn.execute(query.where(*is_its)).all())
+    is_task_of_event = all_tasks.c.cause_id == event.receipt_id, all_tasks.c.kind != "message"
+    states: dict[str, str] = dict(conn.execute(query.where(*is_task_of_event)).all())
     return [
         handler
         for handler in registry.handlers_for(event.source, event.type, event.schema_version)
@@ -159,7 +159,7 @@ def load_single(
         raise ActionRejectedError(
             f"There is no event with the receipt id {receipt_id}. It may be beyond the retention period."
         )
-    is_handled = conn.scalar(_replayable().where(receipts.c.receipt_id == receipt_id))
+    is_handled = conn.scalar(_select_replayable().where(receipts.c.receipt_id == receipt_id))
     if not is_handled or event.body is None:
         raise ActionRejectedError(
             f"Cannot replay event {receipt_id}: it was not handled, or its payload was erased."
@@ -189,7 +189,7 @@ def replay_event(db: AppConnection, registry: Registry, action: Action, receipt_
     perform(db, action, "event.reprocess", f"receipt/{receipt_id}", work)
 
 
-def _replayable() -> Select[Any]:
+def _select_replayable() -> Select[Any]:
     return select(receipts.c.receipt_id).where(
         receipts.c.disposition.in_(("accepted", "released", "ignored")),
         (receipts.c.disposition != "ignored")
@@ -231,14 +231,14 @@ def _enqueue(
                 f"The order key of event {receipt_id} cannot be computed. Check the order_by=, key=, "
                 f"tenant= and decode= options of {source}, and any service that they call."
             )
-        stored = [(receipt_id, arrival)]
-        position = (take_positions(db, stored) | first_attempt_positions(db, stored)).get(
+        arrivals = [(receipt_id, arrival)]
+        position = (take_positions(db, arrivals) | first_attempt_positions(db, arrivals)).get(
             receipt_id
         )
         positions = {
             handler.name: position_for(handler.name, arrival, position) for handler in handlers
         }
-    new = [
+    new_tasks = [
         handler_task(
             receipt_id,
             handler.name,
@@ -249,4 +249,4 @@ def _enqueue(
         )
         for handler in handlers
     ]
-    tasks.add(db, [replace(task, key=f"{task.key}:{origin}") for task in new])
+    tasks.add(db, [replace(task, key=f"{task.key}:{origin}") for task in new_tasks])

@@ -76,8 +76,8 @@ def record_start(
 
 def record_end(db: AppConnection, replay_id: UUID, summary: Mapping[str, Any]) -> None:
     """Store the counts of a run that has completed or was stopped. A killed run has none."""
-    ended = update(replays).values(ended_at=db.now, report=json.dumps(summary))
-    db.conn.execute(ended.where(replays.c.replay_id == replay_id))
+    statement = update(replays).values(ended_at=db.now, report=json.dumps(summary))
+    db.conn.execute(statement.where(replays.c.replay_id == replay_id))
 
 
 def origin_of(kind: str, replay_id: UUID) -> str:

@@ -29,51 +29,51 @@ class DeviceQueues:
 
     def entries(self) -> list[DerivedIncident]:
         """Return one incident for each queued event that the log rejected and that blocks syncing."""
-        return [_entry(path, one) for path, one in self._blocked()]
+        return [_to_incident(path, blocked) for path, blocked in self._list_blocked()]
 
-    def decide(self, id: str, do: str, why: str) -> None:
+    def decide(self, id: str, action: str, reason: str) -> None:
         """Retry or abandon a queued event that the log rejected, as chosen by an operator.
 
         Args:
             id: The incident's id, as returned by ``entries``.
-            do: ``"resume"`` to send the event again on the next sync. Any other value abandons it.
-            why: The reason to record if the event is abandoned.
+            action: ``"resume"`` to send the event again on the next sync. Any other value abandons it.
+            reason: The reason to record if the event is abandoned.
 
         Raises:
             ActionRejectedError: No rejected event has this id, for example because it was resolved.
         """
-        for path, one in self._blocked():
-            if _id(path, one) == id:
+        for path, blocked in self._list_blocked():
+            if _incident_id(path, blocked) == id:
                 with open_unlocked(path) as queue:
-                    if do == "resume":
-                        queue.unblock(one.key)
+                    if action == "resume":
+                        queue.unblock(blocked.key)
                     else:
-                        queue.abandon(one.event.client_seq, why)
+                        queue.abandon(blocked.event.client_seq, reason)
                 return
         raise ActionRejectedError("The event is no longer blocked, so your action was not applied.")
 
-    def _blocked(self) -> list[tuple[Path, BlockedEvent]]:
-        there = [path for path in self._paths if path.is_file()]
-        return [(path, one) for path in there for one in list_blocked_events(path)]
+    def _list_blocked(self) -> list[tuple[Path, BlockedEvent]]:
+        existing_paths = [path for path in self._paths if path.is_file()]
+        return [(path, blocked) for path in existing_paths for blocked in list_blocked_events(path)]
 
 
-def _id(path: Path, one: BlockedEvent) -> str:
-    return f"device.{_NO_ID.sub('-', path.stem)}.{one.event.client_seq}"
+def _incident_id(path: Path, blocked: BlockedEvent) -> str:
+    return f"device.{_NO_ID.sub('-', path.stem)}.{blocked.event.client_seq}"
 
 
-def _entry(path: Path, one: BlockedEvent) -> DerivedIncident:
-    behind = one.queued - 1
+def _to_incident(path: Path, blocked: BlockedEvent) -> DerivedIncident:
+    later_count = blocked.queued - 1
     waiting = {0: "No later events are waiting", 1: "One later event is waiting"}.get(
-        behind, f"{behind:,} later events of the same aggregate are waiting"
+        later_count, f"{later_count:,} later events of the same aggregate are waiting"
     )
     info = SubjectInfo(
         "device",
-        f"{path.stem}/{one.event.client_seq}",
+        f"{path.stem}/{blocked.event.client_seq}",
         {
             "detail": f"The server rejected the event. {waiting} on the device",
             "options": f"--queue {path}",
         },
-        {"text": one.reason, "where": None},
-        plain_values(one.event.value),
+        {"text": blocked.reason, "where": None},
+        plain_values(blocked.event.value),
     )
-    return DerivedIncident(_id(path, one), one.event.event_ms * 1000, 1, info)
+    return DerivedIncident(_incident_id(path, blocked), blocked.event.event_ms * 1000, 1, info)

@@ -49,9 +49,9 @@ def retry(db: AppConnection, action: Action, target: EffectToChange) -> ActionRe
 
     def work(effect: EffectView) -> tuple[Details, Details]:
         claims.make_due(db, [effect.effect_id])
-        return _states(effect, effect.state)
+        return _state_change(effect, effect.state)
 
-    return _act(db, action, "effect.retry", target, work)
+    return _perform_on_effect(db, action, "effect.retry", target, work)
 
 
 def requeue(db: AppConnection, action: Action, target: EffectToChange) -> ActionResult:
@@ -61,8 +61,8 @@ def requeue(db: AppConnection, action: Action, target: EffectToChange) -> Action
     """
 
     def work(effect: EffectView) -> tuple[Details, Details]:
-        verdict = decide(EffectTrigger.REQUEUE, situation_of(effect.history, target.contract))
-        if verdict.kind is not TransitionKind.MOVE:
+        transition = decide(EffectTrigger.REQUEUE, situation_of(effect.history, target.contract))
+        if transition.kind is not TransitionKind.MOVE:
             raise _rejection(
                 effect,
                 "requeue",
@@ -76,17 +76,17 @@ def requeue(db: AppConnection, action: Action, target: EffectToChange) -> Action
                 "There is proof that it was executed, so a retry could execute it twice. "
                 "Run a lookup instead to get its outcome.",
             )
-        _move(
+        _transition(
             db.conn,
             effect,
-            verdict.to,
+            transition.to,
             {"reason": None, "awaits_operator": False, "retry_budget_start": effect.attempt_no},
         )
-        _due(db, effect, effect_queue(effect.api))
+        _make_due(db, effect, effect_queue(effect.api))
         incidents.mark_retrying(db.conn, [effect.effect_id], action.action_id)
-        return _states(effect, verdict.to)
+        return _state_change(effect, transition.to)
 
-    return _act(db, action, "effect.requeue", target, work)
+    return _perform_on_effect(db, action, "effect.requeue", target, work)
 
 
 def repeat(db: AppConnection, action: Action, target: EffectToChange) -> ActionResult:
@@ -98,12 +98,12 @@ def repeat(db: AppConnection, action: Action, target: EffectToChange) -> ActionR
         if effect.is_cancel_requested or not (effect.is_held or effect.reason is None):
             raise _rejection(effect, "retry", "It was cancelled, or its rejection was accepted.")
         cause = Cause(kind="operator", id=str(action.action_id), since_us=effect.finished_at)
-        made = records.repeat(db, effect, cause)
-        incidents.transfer(db.conn, effect.effect_id, made.effect_id, action.action_id)
-        before, after = _states(effect, effect.state)
-        return before, {**after, "repeated_as": str(made.effect_id)}
+        new_effect = records.repeat(db, effect, cause)
+        incidents.transfer(db.conn, effect.effect_id, new_effect.effect_id, action.action_id)
+        before, after = _state_change(effect, effect.state)
+        return before, {**after, "repeated_as": str(new_effect.effect_id)}
 
-    return _act(db, action, "effect.repeat", target, work)
+    return _perform_on_effect(db, action, "effect.repeat", target, work)
 
 
 def accept(db: AppConnection, action: Action, target: EffectToChange) -> ActionResult:
@@ -114,10 +114,10 @@ def accept(db: AppConnection, action: Action, target: EffectToChange) -> ActionR
             db, effect, EffectReason.OPERATOR, target.delays.done_handlers
         ):
             raise _rejection(effect, "accept", "It no longer waits for a decision.")
-        _close(db, action, effect)
-        return _states(effect, effect.state)
+        _close_incidents(db, action, effect)
+        return _state_change(effect, effect.state)
 
-    return _act(db, action, "effect.accept", target, work)
+    return _perform_on_effect(db, action, "effect.accept", target, work)
 
 
 def give_up(db: AppConnection, action: Action, target: EffectToChange) -> ActionResult:
@@ -127,8 +127,8 @@ def give_up(db: AppConnection, action: Action, target: EffectToChange) -> Action
     """
 
     def work(effect: EffectView) -> tuple[Details, Details]:
-        verdict = decide(EffectTrigger.GIVEN_UP, situation_of(effect.history, target.contract))
-        if verdict.kind is not TransitionKind.MOVE:
+        transition = decide(EffectTrigger.GIVEN_UP, situation_of(effect.history, target.contract))
+        if transition.kind is not TransitionKind.MOVE:
             raise _rejection(
                 effect, "give up", "Only an effect with an unknown outcome can be given up."
             )
@@ -136,12 +136,12 @@ def give_up(db: AppConnection, action: Action, target: EffectToChange) -> Action
             "reason": EffectReason.GIVEN_UP.value,
             **state_changes.terminal_values(db, None, Certainty.MANUAL),
         }
-        _move(db.conn, effect, verdict.to, values)
-        _close(db, action, effect)
-        state_changes.after_move(db, effect, target.contract, verdict.to, delays=target.delays)
-        return _states(effect, verdict.to)
+        _transition(db.conn, effect, transition.to, values)
+        _close_incidents(db, action, effect)
+        state_changes.after_move(db, effect, target.contract, transition.to, delays=target.delays)
+        return _state_change(effect, transition.to)
 
-    return _act(db, action, "effect.give_up", target, work)
+    return _perform_on_effect(db, action, "effect.give_up", target, work)
 
 
 def cancel(db: AppConnection, action: Action, target: EffectToChange) -> ActionResult:
@@ -154,20 +154,22 @@ def cancel(db: AppConnection, action: Action, target: EffectToChange) -> ActionR
     """
 
     def work(effect: EffectView) -> tuple[Details, Details]:
-        checked = restores.recheck(db, effect, target.contract, is_cancelling=True)
-        if checked is not effect:
-            before, after = _states(effect, checked.state)
+        rechecked_effect = restores.recheck(db, effect, target.contract, is_cancelling=True)
+        if rechecked_effect is not effect:
+            before, after = _state_change(effect, rechecked_effect.state)
             return before, {**after, "is_cancel_requested": True}
-        verdict = decide(EffectTrigger.CANCEL, situation_of(effect.history, target.contract))
-        if verdict.kind is TransitionKind.MOVE:
+        transition = decide(EffectTrigger.CANCEL, situation_of(effect.history, target.contract))
+        if transition.kind is TransitionKind.MOVE:
             values = {
                 "reason": EffectReason.OPERATOR.value,
                 **state_changes.terminal_values(db, None, Certainty.PROVEN),
             }
-            _move(db.conn, effect, verdict.to, values)
-            _close(db, action, effect)
-            state_changes.after_move(db, effect, target.contract, verdict.to, delays=target.delays)
-            return _states(effect, verdict.to)
+            _transition(db.conn, effect, transition.to, values)
+            _close_incidents(db, action, effect)
+            state_changes.after_move(
+                db, effect, target.contract, transition.to, delays=target.delays
+            )
+            return _state_change(effect, transition.to)
         if effect.state is EffectState.UNKNOWN:
             if target.contract.tombstone is None:
                 raise _rejection(
@@ -179,18 +181,18 @@ def cancel(db: AppConnection, action: Action, target: EffectToChange) -> ActionR
                         "(a status query to the provider) or resolve the effect manually."
                     ),
                 )
-            _flag(db.conn, effect, is_cancel_requested=True)
-            _due(db, effect, reconcile_queue(effect.api))
-        elif verdict.kind is TransitionKind.STAY:
-            _flag(db.conn, effect, is_cancel_requested=True)
+            _update_columns(db.conn, effect, is_cancel_requested=True)
+            _make_due(db, effect, reconcile_queue(effect.api))
+        elif transition.kind is TransitionKind.STAY:
+            _update_columns(db.conn, effect, is_cancel_requested=True)
         else:
             raise _rejection(
                 effect, "cancel", "Only an effect that was not executed can be cancelled."
             )
-        before, after = _states(effect, effect.state)
+        before, after = _state_change(effect, effect.state)
         return before, {**after, "is_cancel_requested": True}
 
-    return _act(db, action, "effect.cancel", target, work)
+    return _perform_on_effect(db, action, "effect.cancel", target, work)
 
 
 def reconcile(db: AppConnection, action: Action, target: EffectToChange) -> ActionResult:
@@ -206,10 +208,10 @@ def reconcile(db: AppConnection, action: Action, target: EffectToChange) -> Acti
                 "reconcile",
                 "Only an effect with an unknown outcome can be looked up at the provider.",
             )
-        _due(db, effect, reconcile_queue(effect.api))
-        return _states(effect, effect.state)
+        _make_due(db, effect, reconcile_queue(effect.api))
+        return _state_change(effect, effect.state)
 
-    return _act(db, action, "effect.reconcile", target, work)
+    return _perform_on_effect(db, action, "effect.reconcile", target, work)
 
 
 def resolve_manually(
@@ -246,12 +248,12 @@ def resolve_manually(
                 "decide",
                 "The decision needs evidence, such as a bank statement or a support ticket.",
             )
-        happening = EffectTrigger.DECIDED_SUCCEEDED if has_acted else EffectTrigger.DECIDED_ABSENT
-        verdict = decide(happening, situation_of(effect.history, target.contract))
-        if verdict.kind is not TransitionKind.MOVE:
+        trigger = EffectTrigger.DECIDED_SUCCEEDED if has_acted else EffectTrigger.DECIDED_ABSENT
+        transition = decide(trigger, situation_of(effect.history, target.contract))
+        if transition.kind is not TransitionKind.MOVE:
             raise _rejection(effect, "decide", "Only an unknown outcome can be resolved manually.")
         values: dict[str, object] = {"first_unknown_attempt": None}
-        if verdict.to in TERMINAL:
+        if transition.to in TERMINAL:
             values |= {"reason": None}
             values |= state_changes.terminal_values(db, result, Certainty.MANUAL)
         else:
@@ -260,22 +262,24 @@ def resolve_manually(
                 "certainty": Certainty.MANUAL.value,
                 "key_known_since": None,
             }
-        _move(db.conn, effect, verdict.to, values)
-        _record_decision(db, effect, verdict.to, evidence, has_acted=has_acted)
-        _close(db, action, effect)
-        if verdict.to in TERMINAL:
-            state_changes.after_move(db, effect, target.contract, verdict.to, delays=target.delays)
+        _transition(db.conn, effect, transition.to, values)
+        _record_decision(db, effect, transition.to, evidence, has_acted=has_acted)
+        _close_incidents(db, action, effect)
+        if transition.to in TERMINAL:
+            state_changes.after_move(
+                db, effect, target.contract, transition.to, delays=target.delays
+            )
         else:
             claims.drop(db.conn, effect.effect_id)
             description = f"Marked as failed by {action.actor}: {action.reason}"
             _open_incident(db, effect, EffectReason.MARKED_FAILED.value, description)
-        before, after = _states(effect, verdict.to)
+        before, after = _state_change(effect, transition.to)
         return before, {**after, "approved_by": approved_by}
 
-    return _act(db, action, "effect.decide", target, work)
+    return _perform_on_effect(db, action, "effect.decide", target, work)
 
 
-def _act(
+def _perform_on_effect(
     db: AppConnection,
     action: Action,
     verb: str,
@@ -291,7 +295,9 @@ def _act(
     return perform(db, action, verb, f"{EFFECT}/{target.effect_id}", on_effect)
 
 
-def _move(conn: Connection, effect: EffectView, to: EffectState, values: dict[str, object]) -> None:
+def _transition(
+    conn: Connection, effect: EffectView, to: EffectState, values: dict[str, object]
+) -> None:
     if not try_transition(conn, effect, to, values):
         raise ActionRejectedError(
             f"Effect {effect.effect_id} was {effect.state.value} and has changed since it was "
@@ -299,19 +305,19 @@ def _move(conn: Connection, effect: EffectView, to: EffectState, values: dict[st
         )
 
 
-def _flag(conn: Connection, effect: EffectView, **values: object) -> None:
+def _update_columns(conn: Connection, effect: EffectView, **values: object) -> None:
     """Update columns of an effect's row without changing its state.
 
     Raises ``ActionRejectedError`` if the effect has changed since it was read.
     """
-    _move(conn, effect, effect.state, values)
+    _transition(conn, effect, effect.state, values)
 
 
-def _due(db: AppConnection, effect: EffectView, queue: str) -> None:
+def _make_due(db: AppConnection, effect: EffectView, queue: str) -> None:
     claims.move(db, effect.effect_id, queue=queue, delay_us=0)
 
 
-def _close(db: AppConnection, action: Action, effect: EffectView) -> None:
+def _close_incidents(db: AppConnection, action: Action, effect: EffectView) -> None:
     incidents.close_subject(db, subject_id=effect.effect_id, by=action.actor, note=action.reason)
 
 
@@ -352,7 +358,7 @@ def _record_decision(
     )
 
 
-def _states(effect: EffectView, to: EffectState) -> tuple[Details, Details]:
+def _state_change(effect: EffectView, to: EffectState) -> tuple[Details, Details]:
     return {"state": effect.state.value}, {"state": to.value}
 
 

@@ -116,31 +116,31 @@ RESOLUTIONS: Final[Mapping[str, str]] = {
 }
 """The arguments of ``landed incidents resolve``, by action."""
 
-_HOW: Final = "How did you verify this?"
-_WHY: Final = "Reason"
+_EVIDENCE_PROMPT: Final = "How did you verify this?"
+_REASON_PROMPT: Final = "Reason"
 _DISCARD: Final = ActionOption(
-    "discard", "Discard", "Discard all {count}", prompt=_WHY, is_quiet=True
+    "discard", "Discard", "Discard all {count}", prompt=_REASON_PROMPT, is_quiet=True
 )
 _RETRY: Final = ActionOption("retry", "Retry", "Retry all {count}", is_main=True)
 _MARK_SUCCEEDED: Final = ActionOption(
-    "mark-succeeded", "Mark as succeeded", "Mark all {count} as succeeded", prompt=_HOW
+    "mark-succeeded", "Mark as succeeded", "Mark all {count} as succeeded", prompt=_EVIDENCE_PROMPT
 )
 _MARK_FAILED_ONLY: Final = ActionOption(
-    "mark-failed-only", "Mark as failed", "Mark all {count} as failed", prompt=_HOW
+    "mark-failed-only", "Mark as failed", "Mark all {count} as failed", prompt=_EVIDENCE_PROMPT
 )
 _MARK_FAILED: Final = ActionOption(
     "mark-failed",
     "Mark as failed and send again",
     "Mark all {count} as failed and send again",
-    prompt=_HOW,
+    prompt=_EVIDENCE_PROMPT,
 )
 _RESOLVE: Final = (_MARK_SUCCEEDED, _MARK_FAILED, _MARK_FAILED_ONLY, _DISCARD)
-_ACCEPT: Final = ActionOption("accept", "Accept", "Accept all {count}", prompt=_WHY)
+_ACCEPT: Final = ActionOption("accept", "Accept", "Accept all {count}", prompt=_REASON_PROMPT)
 _CONFIRMED_RETRY: Final = ActionOption(
     "retry",
     "Retry",
     "Retry all {count}",
-    prompt=_WHY,
+    prompt=_REASON_PROMPT,
     confirmation="A write through another client may have happened, and a retry would repeat it.",
 )
 _FUNCTION_ERROR: Final = (
@@ -247,7 +247,10 @@ KINDS: Final[Mapping[str, IncidentText]] = {
     "absent": IncidentText(
         "was not executed",
         "{detail}. It is not retried automatically.",
-        (ActionOption("retry", "Send now", "Send all {count} now", prompt=_WHY), _DISCARD),
+        (
+            ActionOption("retry", "Send now", "Send all {count} now", prompt=_REASON_PROMPT),
+            _DISCARD,
+        ),
     ),
     "not_executed": IncidentText(
         "was not executed",
@@ -263,7 +266,7 @@ KINDS: Final[Mapping[str, IncidentText]] = {
     "lost_retry": IncidentText(
         "may have been executed before a restore",
         _LOST_RETRY,
-        (_RETRY, _ACCEPT._replace(prompt=_HOW), _DISCARD),
+        (_RETRY, _ACCEPT._replace(prompt=_EVIDENCE_PROMPT), _DISCARD),
     ),
     "unknown_after_restore": IncidentText(
         "may have been executed before a restore", _LOST_RETRY, _RESOLVE
@@ -306,8 +309,13 @@ KINDS: Final[Mapping[str, IncidentText]] = {
         "in your database and in the systems that it calls. If it did, store the response that "
         "retries receive. If it did nothing, release its key, so that a retry runs.",
         (
-            ActionOption("respond", "Store a response", prompt=_HOW),
-            ActionOption("release-key", "Release the key", "Release all {count} keys", prompt=_HOW),
+            ActionOption("respond", "Store a response", prompt=_EVIDENCE_PROMPT),
+            ActionOption(
+                "release-key",
+                "Release the key",
+                "Release all {count} keys",
+                prompt=_EVIDENCE_PROMPT,
+            ),
         ),
         description_many="The route started, and then failed or did not respond. No retry runs it until "
         "you decide. First make sure that the requests are no longer running. Then check whether each "
@@ -384,7 +392,9 @@ KINDS: Final[Mapping[str, IncidentText]] = {
         "{detail}",
         (
             ActionOption("release", "Release to handlers", "Release all {count} to handlers"),
-            ActionOption("reject", "Reject", "Reject all {count}", prompt=_WHY, is_quiet=True),
+            ActionOption(
+                "reject", "Reject", "Reject all {count}", prompt=_REASON_PROMPT, is_quiet=True
+            ),
         ),
     ),
     "conflict": IncidentText(
@@ -392,13 +402,16 @@ KINDS: Final[Mapping[str, IncidentText]] = {
         "{detail}. The first payload is used. The second one is stored and has not been handled.",
         (
             ActionOption(
-                "keep-first", "Keep the first", "Keep the first of all {count}", prompt=_WHY
+                "keep-first",
+                "Keep the first",
+                "Keep the first of all {count}",
+                prompt=_REASON_PROMPT,
             ),
             ActionOption(
                 "accept-both",
                 "Handle the second too",
                 "Handle all {count} a second time",
-                prompt=_WHY,
+                prompt=_REASON_PROMPT,
             ),
         ),
     ),
@@ -406,7 +419,11 @@ KINDS: Final[Mapping[str, IncidentText]] = {
         "arrived twice with different payloads",
         "The event was erased, so neither payload is stored. The second one has not been handled. "
         "If the change matters, look it up at the sender.",
-        (ActionOption("keep-first", "Acknowledge", "Acknowledge all {count}", prompt=_WHY),),
+        (
+            ActionOption(
+                "keep-first", "Acknowledge", "Acknowledge all {count}", prompt=_REASON_PROMPT
+            ),
+        ),
     ),
     # Queues, workers and devices
     "stopped": IncidentText(
@@ -455,7 +472,7 @@ KINDS: Final[Mapping[str, IncidentText]] = {
         "{detail}. The event stays on the device, and other aggregates continue to sync.",
         (
             ActionOption("resume", "Retry", is_main=True),
-            ActionOption("discard", "Skip", prompt=_WHY, is_quiet=True),
+            ActionOption("discard", "Skip", prompt=_REASON_PROMPT, is_quiet=True),
         ),
     ),
 }
@@ -484,27 +501,33 @@ def format_texts(kind: str, count: int, words: Mapping[str, Any]) -> dict[str, A
     Returns a dict with ``kind``, ``summary``, ``description`` and ``actions``. The plural wording
     is used if ``count``, the number of affected items, is more than one.
     """
-    found = KINDS[kind]
+    template = KINDS[kind]
     is_many = count > 1
     words = {"count": f"{count:,}", **words}
-    offered = words.get("actions")
-    actions = tuple(one for one in found.actions if offered is None or one.action in offered)
+    allowed_actions = words.get("actions")
+    actions = tuple(
+        option
+        for option in template.actions
+        if allowed_actions is None or option.action in allowed_actions
+    )
     if is_many and actions and actions[0].action == "retry" and not actions[0].confirmation:
         actions = (RETRY_FIRST, actions[0]._replace(is_main=False), *actions[1:])
     if is_many:  # each request needs its own response
-        actions = tuple(one for one in actions if one.action != "respond")
+        actions = tuple(option for option in actions if option.action != "respond")
     # Every manual resolution of an unknown outcome is unverifiable, so it needs an approver.
     approval = (
         {"needs_approver": True}
         if any(option.action.startswith(("mark-failed", "release-key")) for option in actions)
         else {}
     )
-    plural = " ".join(_PLURALS.get(word, word) for word in found.summary.split())
+    plural = " ".join(_PLURALS.get(word, word) for word in template.summary.split())
     return {
         "kind": kind,
-        "summary": (found.summary_many or plural) if is_many else found.summary,
+        "summary": (template.summary_many or plural) if is_many else template.summary,
         "description": (
-            found.description_many if is_many and found.description_many else found.description
+            template.description_many
+            if is_many and template.description_many
+            else template.description
         ).format(**words)
         + words.get("next_many" if is_many and "next_many" in words else "next", ""),
         "actions": [
@@ -614,19 +637,21 @@ class Subjects:
             if row["subject_kind"] in ids:
                 ids[row["subject_kind"]].append(UUID(row["subject_id"]))
         self._tasks = {row.task_id: row for row in _task_rows(conn, ids[TASK])}
-        finished = [row.cause_id for row in self._tasks.values() if row.kind == "done"]
-        self._effects = {one.effect_id: one for one in views(conn, [*ids[EFFECT], *finished])}
-        self._receipts = {row.receipt_id: row for row in _receipt_rows(conn, ids[RECEIPT])}
-        tried = _attempts(conn, ids[EFFECT])
-        self._errors = {
-            row.task_id: failure for row in tried if (failure := _describe_failure(row))
+        finished_effect_ids = [row.cause_id for row in self._tasks.values() if row.kind == "done"]
+        self._effects = {
+            effect.effect_id: effect for effect in views(conn, [*ids[EFFECT], *finished_effect_ids])
         }
-        self._attempts = {(row.task_id, row.attempt_no): row for row in tried}
+        self._receipts = {row.receipt_id: row for row in _receipt_rows(conn, ids[RECEIPT])}
+        attempt_rows = _attempt_rows(conn, ids[EFFECT])
+        self._errors = {
+            row.task_id: failure for row in attempt_rows if (failure := _describe_failure(row))
+        }
+        self._attempts = {(row.task_id, row.attempt_no): row for row in attempt_rows}
         requests = [row["subject_id"] for row in rows if row["subject_kind"] == REQUEST]
         self._requests = unknown_requests.load(conn, requests)
 
     @cached_property
-    def _abouts(self) -> Mapping[str, str]:
+    def _key_prefixes(self) -> Mapping[str, str]:
         return subscriptions.load_key_prefixes(self._conn)
 
     @cached_property
@@ -640,27 +665,27 @@ class Subjects:
         match incident["subject_kind"]:
             case "effect":
                 subject = self._effects[UUID(incident["subject_id"])]
-                info = self._effect(kind, incident, subject)
+                info = self._describe_effect(kind, incident, subject)
             case "task":
                 subject = self._tasks[UUID(incident["subject_id"])]
-                info = self._handling(kind, incident, subject)
+                info = self._describe_task(kind, incident, subject)
             case "receipt":
                 subject = self._receipts[UUID(incident["subject_id"])]
-                info = self._receipt(kind, incident, subject)
+                info = self._describe_event(kind, incident, subject)
             case "request":
-                return self._request(kind, incident)
+                return self._describe_request(kind, incident)
             case _:
-                return self._queue(kind, incident)
+                return self._describe_queue(kind, incident)
         return info._replace(
             about=format_subject(info.about, subject.tenant), tenant=subject.tenant
         )
 
     def about(self, effect: EffectView) -> str:
         """Return the name shown to operators for an effect, such as ``order/77``."""
-        return subscriptions.format_key(self._abouts, effect.function, effect.effect_key)
+        return subscriptions.format_key(self._key_prefixes, effect.function, effect.effect_key)
 
-    def _effect(self, kind: str, incident: IncidentRow, effect: EffectView) -> SubjectInfo:
-        values = plain_values(if_readable(effect.payload), self._abouts.get(effect.function))
+    def _describe_effect(self, kind: str, incident: IncidentRow, effect: EffectView) -> SubjectInfo:
+        values = plain_values(if_readable(effect.payload), self._key_prefixes.get(effect.function))
         words: dict[str, Any] = {
             "function": effect.function,
             "many": "effects",
@@ -670,15 +695,15 @@ class Subjects:
         }
         kind = _effect_kind(kind, effect, is_retrying=incident.get("state") == "retrying")
         if kind == "no_key":
-            words = dict(_for_key(incident))
+            words = dict(_missing_key_words(incident))
         if incident.get("state") == "open" or kind == "unknown_outcome":
             words["actions"] = actions_of(effect, self._now_us)
             words["next"] = _describe_next(effect, self._now_us)
         if kind == "unknown_outcome":  # only awaits_operator is the same for all effects of a group
             words["next_many"] = _ALL_WAIT if effect.awaits_operator else _ALL_CONTINUE
-        error = _error(self._errors.get(effect.effect_id))
+        error = _error_json(self._errors.get(effect.effect_id))
         is_sent = kind == "unknown_outcome" and effect.reason != EffectReason.ENQUEUED_AGAIN
-        sought = self._identify_request(effect) if is_sent else []
+        request_rows = self._identify_request(effect) if is_sent else []
         if kind == "unknown_outcome" and effect.history.is_halted:
             kind = str(effect.reason)
         if kind == "function_error" and may_have_lost_retry(effect, self._restores):
@@ -692,7 +717,7 @@ class Subjects:
             words["next"] = " Retry treats the outcome as unknown, and sends only if that is safe."
         elif effect.is_held:
             words["next"] = _HELD.format(status=effect.status_code) + words.get("next", "")
-        return SubjectInfo(kind, self.about(effect), words, error, [*values, *sought])
+        return SubjectInfo(kind, self.about(effect), words, error, [*values, *request_rows])
 
     def _read_traceback(self, effect: EffectView) -> str:
         query = select(attempts.c.traceback).where(
@@ -710,12 +735,12 @@ class Subjects:
             rows.append(("Attempt began", f"{at:%Y-%m-%d %H:%M:%S} UTC"))
         return [*rows, ("Idempotency key", str(effect.sent_key))]
 
-    def _handling(self, kind: str, incident: IncidentRow, row: Row[Any]) -> SubjectInfo:
+    def _describe_task(self, kind: str, incident: IncidentRow, row: Row[Any]) -> SubjectInfo:
         if kind == "no_key":
-            return SubjectInfo(kind, row.subject or unscoped(row.key), _for_key(incident))
-        error = _error(row.last_error, row.error_location)
+            return SubjectInfo(kind, row.subject or unscoped(row.key), _missing_key_words(incident))
+        error = _error_json(row.last_error, row.error_location)
         if kind == OVERDUE:  # no attempt has failed
-            error = _error(incident["description"].partition(": ")[2])
+            error = _error_json(incident["description"].partition(": ")[2])
         function = subscriptions.display_name(row.function)
         words = {
             "function": function,
@@ -729,31 +754,31 @@ class Subjects:
             kind = "unsettled" if kind == "failing" else kind
             return SubjectInfo(kind, self.about(effect), words, error)
         if row.kind == "job":
-            key = subscriptions.format_key(self._abouts, row.function, row.key)
-            values = plain_values(if_readable(row.body), self._abouts.get(row.function))
+            key = subscriptions.format_key(self._key_prefixes, row.function, row.key)
+            values = plain_values(if_readable(row.body), self._key_prefixes.get(row.function))
             return SubjectInfo(
                 kind, key, words | {"function": row.function, "many": "jobs"}, error, values
             )
         about = row.subject or row.event_id
         words |= {"is_unnamed": about is None}
-        return SubjectInfo(kind, about or row.key, words, error, _known_as(row))
+        return SubjectInfo(kind, about or row.key, words, error, _event_id_rows(row))
 
-    def _receipt(self, kind: str, incident: IncidentRow, row: Row[Any]) -> SubjectInfo:
+    def _describe_event(self, kind: str, incident: IncidentRow, row: Row[Any]) -> SubjectInfo:
         about = row.subject or row.event_id or str(row.receipt_id)
         if kind == "conflict" and row.erased_level:
-            return SubjectInfo("erased_conflict", about, {}, None, _known_as(row))
+            return SubjectInfo("erased_conflict", about, {}, None, _event_id_rows(row))
         if kind == "conflict":
-            details = [*self._differences(row.receipt_id), *_known_as(row)]
+            details = [*self._differences(row.receipt_id), *_event_id_rows(row)]
             return SubjectInfo(kind, about, {"detail": incident["description"]}, None, details)
         detail = row.detail if row.detail != row.type else ""
-        why = QUARANTINE_TEXT.get(incident["kind"], incident["description"])
-        details = [("Type", row.type), *_known_as(row)]
+        explanation = QUARANTINE_TEXT.get(incident["kind"], incident["description"])
+        details = [("Type", row.type), *_event_id_rows(row)]
         many = f"{row.type or 'deliveries'}{' events' if row.type else ''} from {get_display_name(row.source)}"
         return SubjectInfo(
-            kind, about, {"detail": why, "many": many}, _error(detail or None), details
+            kind, about, {"detail": explanation, "many": many}, _error_json(detail or None), details
         )
 
-    def _request(self, kind: str, incident: IncidentRow) -> SubjectInfo:
+    def _describe_request(self, kind: str, incident: IncidentRow) -> SubjectInfo:
         id = incident["subject_id"]
         about = unknown_requests.name_of(id)
         words = {"function": incident["description"], "many": "requests"}
@@ -767,13 +792,13 @@ class Subjects:
             "Began": began,
             "Responded with": row.status,
         }
-        shown = [(name, str(value)) for name, value in details.items() if value is not None]
+        detail_rows = [(name, str(value)) for name, value in details.items() if value is not None]
         words["origin"] = f" ({row.caller} at {began})" if row.caller else f" ({began})"
         response = "No response was recorded" if row.status is None else f"HTTP {row.status}"
-        error = _error(row.error_type or response, row.error_location)
-        return SubjectInfo(kind, about, words, error, shown, row.tenant)
+        error = _error_json(row.error_type or response, row.error_location)
+        return SubjectInfo(kind, about, words, error, detail_rows, row.tenant)
 
-    def _queue(self, kind: str, incident: IncidentRow) -> SubjectInfo:
+    def _describe_queue(self, kind: str, incident: IncidentRow) -> SubjectInfo:
         name = incident["subject_id"]
         words = {"detail": incident["description"]}
         if kind == "database_restored":
@@ -788,21 +813,21 @@ class Subjects:
         currency codes. Return an empty list if none differ.
         """
         query = select(receipts.c.body).where(receipts.c.receipt_id == receipt_id)
-        first = _leaves(if_readable(self._conn.execute(query).scalar()))
+        first = _leaf_values(if_readable(self._conn.execute(query).scalar()))
         newest = newest_conflict(self._conn, receipt_id)
-        second = _leaves(None if newest is None else if_readable(newest.body))
-        names_ = [
+        second = _leaf_values(None if newest is None else if_readable(newest.body))
+        differing_names = [
             name for name in first if name in second and str(first[name]) != str(second[name])
         ]
-        shown = [
+        shown_names = [
             name
-            for name in names_
-            if all(_MONEY.fullmatch(str(one[name])) for one in (first, second))
+            for name in differing_names
+            if all(_MONEY.fullmatch(str(leaves[name])) for leaves in (first, second))
         ][:_DIFFERENCES_MAX]
         return [
-            (title, ", ".join(f"{name} {found[name]}" for name in shown))
-            for title, found in (("First payload", first), ("Second payload", second))
-            if shown
+            (title, ", ".join(f"{name} {values[name]}" for name in shown_names))
+            for title, values in (("First payload", first), ("Second payload", second))
+            if shown_names
         ]
 
 
@@ -826,8 +851,10 @@ def _describe_next(effect: EffectView, now_us: int) -> str:
     if step is NextStep.AWAIT_ATTEMPT:
         return " Landed is sending it now. Do not repeat it by hand."
     if not may_send:
-        why = "It was cancelled" if effect.is_cancel_requested else "Its deadline has passed"
-        return f" {why}, so it is not sent again."
+        explanation = (
+            "It was cancelled" if effect.is_cancel_requested else "Its deadline has passed"
+        )
+        return f" {explanation}, so it is not sent again."
     if step is NextStep.RESOLVE:
         return (
             " Landed is still trying to find out, and may send it again where that is safe. Do not "
@@ -841,12 +868,15 @@ def _describe_next(effect: EffectView, now_us: int) -> str:
     return " A retry uses a new idempotency key." if is_rejected else " Fix the cause, then retry."
 
 
-def _for_key(incident: IncidentRow) -> Mapping[str, Any]:
-    why = incident["description"]
-    return {"detail": why[:1].upper() + why[1:], "command": "landed worker MODULE:APP"}
+def _missing_key_words(incident: IncidentRow) -> Mapping[str, Any]:
+    explanation = incident["description"]
+    return {
+        "detail": explanation[:1].upper() + explanation[1:],
+        "command": "landed worker MODULE:APP",
+    }
 
 
-def _known_as(row: Row[Any]) -> Sequence[tuple[str, str]]:
+def _event_id_rows(row: Row[Any]) -> Sequence[tuple[str, str]]:
     """Return the provider's event id as a display row, such as ``[("Event", "evt_1")]``.
 
     Return an empty list if the event has no id, or if that id is already its display name.
@@ -854,7 +884,7 @@ def _known_as(row: Row[Any]) -> Sequence[tuple[str, str]]:
     return [("Event", row.event_id)] if row.subject and row.event_id else []
 
 
-def _error(text: str | None, where: str | None = None) -> Mapping[str, str | None] | None:
+def _error_json(text: str | None, where: str | None = None) -> Mapping[str, str | None] | None:
     return {"text": text, "where": where} if text else None
 
 
@@ -874,24 +904,24 @@ def plain_values(payload: bytes | None, key: str | None = None) -> Sequence[tupl
     return [(name, value) for name, value in sorted(plain.items()) if _MONEY.fullmatch(value)]
 
 
-def _leaves(body: bytes | None) -> dict[str, object]:
-    found: dict[str, object] = {}
+def _leaf_values(body: bytes | None) -> dict[str, object]:
+    leaves: dict[str, object] = {}
 
     def visit(value: object, name: str) -> None:
         if isinstance(value, dict):
             for member, inner in value.items():
                 visit(inner, member)
         elif not isinstance(value, list):
-            found.setdefault(name, value)
+            leaves.setdefault(name, value)
 
     try:
         visit(json.loads(body or b"{}"), "")
     except (ValueError, RecursionError):
         return {}
-    return found
+    return leaves
 
 
-def _attempts(conn: Connection, ids: Sequence[UUID]) -> Sequence[Row[Any]]:
+def _attempt_rows(conn: Connection, ids: Sequence[UUID]) -> Sequence[Row[Any]]:
     """Return the attempts of these effects, oldest first."""
     columns = attempts.c[
         "task_id", "attempt_no", "started_at", "request", "error", "outcome", "response_code"
@@ -927,6 +957,6 @@ def _task_rows(conn: Connection, ids: Sequence[UUID]) -> Sequence[Row[Any]]:
 
 def _receipt_rows(conn: Connection, ids: Sequence[UUID]) -> Sequence[Row[Any]]:
     joined = receipts.outerjoin(quarantine, quarantine.c.receipt_id == receipts.c.receipt_id)
-    columns = [one for one in receipts.c if one.name not in ("body", "headers")]
+    columns = [column for column in receipts.c if column.name not in ("body", "headers")]
     query = select(*[*columns, quarantine.c.detail]).select_from(joined)
     return conn.execute(query.where(receipts.c.receipt_id.in_(ids))).all() if ids else ()

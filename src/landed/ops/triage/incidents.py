@@ -97,16 +97,16 @@ def derived_incidents(conn: Connection, now_us: int) -> list[DerivedIncident]:
     They report pauses and missing workers.
     """
     return [
-        *_queues(conn),
-        *_idle(conn, now_us),
+        *_paused_queues(conn),
+        *_missing_worker(conn, now_us),
     ]
 
 
-def _queues(conn: Connection) -> Iterator[DerivedIncident]:
+def _paused_queues(conn: Connection) -> Iterator[DerivedIncident]:
     reported = select(incidents.c.subject_id).where(IS_OPEN, incidents.c.subject_kind == "queue")
-    if current := read_pauses(conn):
-        for scope in sorted(current.keys() - set(conn.scalars(reported))):
-            by, reason, at_us = current[scope]
+    if pauses := read_pauses(conn):
+        for scope in sorted(pauses.keys() - set(conn.scalars(reported))):
+            by, reason, at_us = pauses[scope]
             words = {"detail": f"Paused by {by}: {reason.rstrip('.')}"}
             info = SubjectInfo(
                 "stopped",
@@ -119,19 +119,19 @@ def _queues(conn: Connection) -> Iterator[DerivedIncident]:
 
 def stalled_projections(db: AppConnection) -> Iterator[DerivedIncident]:
     """Yield an incident for each projection that no worker advances or has reported."""
-    stalled = [one for one in projection_cursors.load_cursors(db) if one.is_stalled]
+    stalled = [cursor for cursor in projection_cursors.load_cursors(db) if cursor.is_stalled]
     reported = projection_cursors.find_stopped(db) if stalled else set()
-    for one in stalled:
-        if one.subject not in reported:
-            info = SubjectInfo("projection_stalled", one.subject, {"detail": one.name})
-            id = f"projection.{cause_digest(one.name)}"
-            yield DerivedIncident(id, one.checked_at, 1, info)
+    for cursor in stalled:
+        if cursor.subject not in reported:
+            info = SubjectInfo("projection_stalled", cursor.subject, {"detail": cursor.name})
+            id = f"projection.{cause_digest(cursor.name)}"
+            yield DerivedIncident(id, cursor.checked_at, 1, info)
 
 
-def _idle(conn: Connection, now_us: int) -> Iterator[DerivedIncident]:
+def _missing_worker(conn: Connection, now_us: int) -> Iterator[DerivedIncident]:
     """Yield an incident if work is overdue and no worker has sent a recent heartbeat."""
-    sign_us = int(key_values.read(conn, saved_clock.NEWEST) or 0)
-    if sign_us > now_us - IDLE_US:
+    last_heartbeat_us = int(key_values.read(conn, saved_clock.NEWEST) or 0)
+    if last_heartbeat_us > now_us - IDLE_US:
         return
     due = select(tasks.c.ready_at).where(tasks.c.ready_at < now_us - IDLE_US)
     waiting = due.limit(_COUNTED_MAX).subquery()
@@ -145,9 +145,9 @@ def _idle(conn: Connection, now_us: int) -> Iterator[DerivedIncident]:
 #
 # They are listed from their first failure, but do not count as incidents.
 
-SHOWN: Final = 50
+PAGE_SIZE: Final = 50
 _FAILING: Final = text(FAILING_TASKS)
-_AGAIN: Final = text("state = 'retry'")
+_RETRYING: Final = text("state = 'retry'")
 """Literal conditions, because SQLite uses a partial index only if they match its definition."""
 
 
@@ -157,17 +157,17 @@ def retrying(conn: Connection) -> list[dict[str, Any]]:
     Each is a dict with its display name (``subject``), its ``function``, the latest ``error`` and the
     time of its next attempt (``next_at``).
     """
-    found = dict.fromkeys(_ids(conn, _failing(conn)), TASK)
-    found |= dict.fromkeys(_ids(conn, _retrying_effects(conn)), EFFECT)
-    ids = list(found)[:SHOWN]
+    subject_kinds = dict.fromkeys(_read_ids(conn, _failing_tasks(conn)), TASK)
+    subject_kinds |= dict.fromkeys(_read_ids(conn, _retrying_effects(conn)), EFFECT)
+    ids = list(subject_kinds)[:PAGE_SIZE]
     if not ids:
         return []
     kinds = {TASK: "handler_poison", EFFECT: "unknown_outcome"}
     rows = [
         {
-            "subject_kind": found[id],
+            "subject_kind": subject_kinds[id],
             "subject_id": str(id),
-            "kind": kinds[found[id]],
+            "kind": kinds[subject_kinds[id]],
             "description": "",
         }
         for id in ids
@@ -175,11 +175,11 @@ def retrying(conn: Connection) -> list[dict[str, Any]]:
     subjects = Subjects(conn, rows)
     due = select(tasks.c.task_id, tasks.c.ready_at).where(tasks.c.task_id.in_(ids))
     next_us = {row.task_id: row.ready_at for row in conn.execute(due)}
-    info = []
+    entries = []
     for id, row in zip(ids, rows, strict=True):
         subject = subjects.describe(row)
         error = None if subject.error is None else subject.error["text"]
-        info.append(
+        entries.append(
             {
                 "subject": subject.about,
                 "function": subject.words.get("function"),
@@ -187,21 +187,21 @@ def retrying(conn: Connection) -> list[dict[str, Any]]:
                 "next_at": moment(next_us.get(id)),
             }
         )
-    return info
+    return entries
 
 
-def _ids(conn: Connection, queries: Iterator[Select[Any]]) -> list[UUID]:
-    return [id for query in queries for id in conn.execute(query.limit(SHOWN)).scalars()]
+def _read_ids(conn: Connection, queries: Iterator[Select[Any]]) -> list[UUID]:
+    return [id for query in queries for id in conn.execute(query.limit(PAGE_SIZE)).scalars()]
 
 
-def _failing(conn: Connection) -> Iterator[Select[Any]]:
+def _failing_tasks(conn: Connection) -> Iterator[Select[Any]]:
     no_incident = _has_no_incident(conn, tasks.c.task_id)
     yield (select(tasks.c.task_id).where(_FAILING, no_incident).order_by(tasks.c.created_at))
 
 
 def _retrying_effects(conn: Connection) -> Iterator[Select[Any]]:
     no_incident = _has_no_incident(conn, effects.c.effect_id)
-    yield select(effects.c.effect_id).where(_AGAIN, no_incident).order_by(effects.c.created_at)
+    yield select(effects.c.effect_id).where(_RETRYING, no_incident).order_by(effects.c.created_at)
     for api in conn.execute(select(contracts.c.api).distinct()).scalars():
         yield (
             select(tasks.c.task_id)
@@ -234,14 +234,14 @@ VERB: Final = "incident."
 """The prefix of an incident's actions and subjects in the audit log."""
 
 
-class Position(NamedTuple):
+class IncidentCursor(NamedTuple):
     """A pagination cursor: the last incident of the previous page."""
 
     since: int
     id: str
 
     @classmethod
-    def parse(cls, text: str) -> Position | None:
+    def parse(cls, text: str) -> IncidentCursor | None:
         """Parse a pagination cursor of the incident list. Return ``None`` if it is invalid."""
         since, _, id = text.partition("-")
         is_time = since.isdecimal() and len(since) <= _TIME_DIGITS_MAX
@@ -327,13 +327,13 @@ class IncidentList:
 
     def __init__(self, db: AppConnection, external: ExternalIncidents | None = None) -> None:
         self.db = db
-        self._elsewhere = external
+        self._external = external
         self.now_us = db.now_us()
 
     @cached_property
-    def _others(self) -> Sequence[DerivedIncident]:
-        found = [*derived_incidents(self.db.conn, self.now_us), *stalled_projections(self.db)]
-        return found if self._elsewhere is None else [*found, *self._elsewhere.entries()]
+    def _derived(self) -> Sequence[DerivedIncident]:
+        derived = [*derived_incidents(self.db.conn, self.now_us), *stalled_projections(self.db)]
+        return derived if self._external is None else [*derived, *self._external.entries()]
 
     def document(self, app_name: str, actor: str, after: str = "") -> Json:
         """Return the JSON overview of incidents: one page of open ones, plus recent activity.
@@ -341,27 +341,27 @@ class IncidentList:
         The dashboard and ``landed incidents list --json`` show it. ``after`` is a pagination
         cursor.
         """
-        entries, following = self.page(after)
+        entries, next_cursor = self.page(after)
         return {
             "app": app_name,
             "actor": actor,
             "total": self.total(),
             "incidents": entries,
-            "next": following,
+            "next": next_cursor,
             "retrying": retrying(self.db.conn),
             "ended": self.ended(),
-            "quiet": self._quiet(),
+            "quiet": self._recent_events(),
         }
 
-    def _quiet(self) -> Json:
+    def _recent_events(self) -> Json:
         """Return how many events arrived in the last 24 hours, and when the latest one arrived."""
         # UUIDv7 ids are ordered by time, so the primary key serves as a time index.
         since = UUID(int=(self.now_us - _DAY_US) // 1000 << 80)
         # With one bound and no statistics, PostgreSQL expects a third of the rows and scans the table.
         is_recent = receipts.c.receipt_id.between(since, UUID(int=2**128 - 1))
         today = select(receipts.c.receipt_id).where(is_recent)
-        counted = select(func.count()).select_from(today.limit(_COUNTED_MAX).subquery())
-        count = self.db.conn.execute(counted).scalar_one()
+        count_query = select(func.count()).select_from(today.limit(_COUNTED_MAX).subquery())
+        count = self.db.conn.execute(count_query).scalar_one()
         more = "more than " if count == _COUNTED_MAX else ""
         newest = select(receipts.c.received_at).order_by(receipts.c.receipt_id.desc()).limit(1)
         return {
@@ -379,46 +379,48 @@ class IncidentList:
         following = first.where(incidents.c.cause > causes.c.cause).scalar_subquery()
         causes = causes.union_all(select(following).where(causes.c.cause.is_not(None)))
         count = func.count(select(causes).limit(limit).subquery().c.cause)
-        return self.db.conn.execute(select(count)).scalar_one() + len(self._others)
+        return self.db.conn.execute(select(count)).scalar_one() + len(self._derived)
 
-    def page(self, after: str = "", *, limit: int = SHOWN) -> tuple[list[Json], str | None]:
+    def page(self, after: str = "", *, limit: int = PAGE_SIZE) -> tuple[list[Json], str | None]:
         """Return a page of incidents, and the next page's cursor or ``None``.
 
         Those that need an operator come first, and then those that Landed retries. Each part is oldest first.
         """
-        position = Position.parse(after)
+        position = IncidentCursor.parse(after)
         entries: list[tuple[int, str, Any]] = []
         for shift_us, is_part in (0, ~_RETRIES_ITSELF), (_LAST_US, _RETRIES_ITSELF):
-            start = position and Position(position.since - shift_us, position.id)
+            start = position and IncidentCursor(position.since - shift_us, position.id)
             groups = self._groups(start, limit + 1, is_part)
             entries += [(row.since + shift_us, row.cause, row) for row in groups]
         entries += [
-            (one.since, one.id, one)
-            for one in self._others
-            if position is None or (one.since, one.id) > position
+            (derived.since, derived.id, derived)
+            for derived in self._derived
+            if position is None or (derived.since, derived.id) > position
         ]
         entries.sort(key=lambda entry: entry[:2])
         shown = [entry[2] for entry in entries[:limit]]
         formatted = self._format_groups(
-            [one for one in shown if not isinstance(one, DerivedIncident)]
+            [incident for incident in shown if not isinstance(incident, DerivedIncident)]
         )
-        found = [
-            self._other(one) if isinstance(one, DerivedIncident) else formatted[one.cause]
-            for one in shown
-            if isinstance(one, DerivedIncident) or one.cause in formatted
+        page = [
+            self._format_derived(incident)
+            if isinstance(incident, DerivedIncident)
+            else formatted[incident.cause]
+            for incident in shown
+            if isinstance(incident, DerivedIncident) or incident.cause in formatted
         ]
         is_more = len(entries) > limit
-        return found, f"{entries[limit - 1][0]}-{entries[limit - 1][1]}" if is_more else None
+        return page, f"{entries[limit - 1][0]}-{entries[limit - 1][1]}" if is_more else None
 
     def one(self, id: str) -> Json | None:
         """Return an open incident by its id, or ``None`` if there is none."""
         if id.startswith(ITEM):
-            rows = self.db.conn.execute(_members(id)).mappings().all()
+            rows = self.db.conn.execute(_select_members(id)).mappings().all()
             return next(iter(self._format_items(rows)), None)
-        for row in self._counted(None, 1, incidents.c.cause == id):
+        for row in self._count_by_cause(None, 1, incidents.c.cause == id):
             return self._format_groups([row]).get(id)
-        found = (one for one in self._others if one.id == id)
-        return next(map(self._other, found), None)
+        matches = (derived for derived in self._derived if derived.id == id)
+        return next(map(self._format_derived, matches), None)
 
     def named(self, text: str, *, is_narrow: bool = False) -> list[Json]:
         """Return the open incidents that match ``text``, as JSON.
@@ -426,14 +428,14 @@ class IncidentList:
         ``text`` is an incident id, or the name of an affected event, effect or job, such as
         ``order/77``. With ``is_narrow``, an unknown outcome is returned without the rest of its group.
         """
-        id = next((one.id for one in self._others if one.info.about == text), text)
+        id = next((derived.id for derived in self._derived if derived.info.about == text), text)
         entry = self.one(id)
         if entry is not None:
-            return [self._detailed(entry)]
+            return [self._with_details(entry)]
         causes = self._causes(subjects_named(self.db.conn, text), is_narrow=is_narrow)
         ids = [*causes.values(), *self._requests_named(text, is_narrow=is_narrow)]
-        found = (self.one(cause) for cause in dict.fromkeys(ids))
-        return [self._detailed(one) for one in found if one]
+        matches = (self.one(cause) for cause in dict.fromkeys(ids))
+        return [self._with_details(incident) for incident in matches if incident]
 
     def _requests_named(self, text: str, *, is_narrow: bool) -> list[str]:
         rows = unknown_requests.find_incidents(self.db.conn, text)
@@ -445,20 +447,26 @@ class IncidentList:
         If an event's handler has an incident, it is returned under the event's id. The same applies
         to handlers that effects and jobs triggered.
         """
-        about = {id: id for id in ids}
-        handlings = select(*all_tasks.c["task_id", "cause_id"]).where(all_tasks.c.cause_id.in_(ids))
-        about |= {row.task_id: row.cause_id for row in self.db.conn.execute(handlings)}
-        query = select(*incidents.c["incident_id", "subject_id", "kind", "cause"]).where(
-            IS_OPEN, incidents.c.subject_id.in_([str(id) for id in about])
+        owner_ids = {id: id for id in ids}
+        handler_tasks = select(*all_tasks.c["task_id", "cause_id"]).where(
+            all_tasks.c.cause_id.in_(ids)
         )
-        found = {}
+        owner_ids |= {row.task_id: row.cause_id for row in self.db.conn.execute(handler_tasks)}
+        query = select(*incidents.c["incident_id", "subject_id", "kind", "cause"]).where(
+            IS_OPEN, incidents.c.subject_id.in_([str(id) for id in owner_ids])
+        )
+        causes = {}
         for row in self.db.conn.execute(query).all():
-            others = _members(row.cause).where(incidents.c.incident_id != row.incident_id).limit(1)
+            others = (
+                _select_members(row.cause)
+                .where(incidents.c.incident_id != row.incident_id)
+                .limit(1)
+            )
             is_item = is_narrow and _is_unknown(row.kind) and self.db.conn.execute(others).first()
-            found[about[UUID(row.subject_id)]] = (
+            causes[owner_ids[UUID(row.subject_id)]] = (
                 f"{ITEM}{row.incident_id}" if is_item else row.cause
             )
-        return found
+        return causes
 
     def one_or_resolved(self, id: str, *, after_us: int = 0) -> Json | None:
         """Return an incident as JSON, even if an operator has already resolved it.
@@ -466,33 +474,33 @@ class IncidentList:
         A resolved incident has the key ``ended``. Returns ``None`` if the incident is not open and
         no operator resolved it since ``after_us``. The same cause may have had earlier incidents.
         """
-        found = self.one(id)
-        if found is None:
-            for row in self._newest([id]):
+        incident = self.one(id)
+        if incident is None:
+            for row in self._read_audit_records([id]):
                 stored = details_of(row["after"]).get("entry")
                 if stored is None or row["at"] < after_us:
                     break
                 ended = {"ended": Decision.read(row).to_json(), "progress": None}
                 # An open page ignores versions older than the response to its own request.
                 return {**stored, "version": self.now_us, **ended}
-        return found
+        return incident
 
     def find(self, text: str) -> list[Json]:
         """Search for events, effects and jobs by id or by a name such as ``order/77``.
 
         Returns each match as JSON, with its history and its open incident, if any.
         """
-        found = load_timelines(self.db, subjects_named(self.db.conn, text))
-        causes = self._causes(found, is_narrow=True)
+        timelines = load_timelines(self.db, subjects_named(self.db.conn, text))
+        causes = self._causes(timelines, is_narrow=True)
         others = [
-            self._other(one)
-            for one in self._others
-            if text in (one.info.about, *dict(one.info.details).values())
+            self._format_derived(derived)
+            for derived in self._derived
+            if text in (derived.info.about, *dict(derived.info.details).values())
         ]
         others += filter(None, map(self.one, self._requests_named(text, is_narrow=True)))
         return [
-            {"subject": one["subject"], "event": None, "timeline": None, "incident": one}
-            for one in others
+            {"subject": incident["subject"], "event": None, "timeline": None, "incident": incident}
+            for incident in others
         ] + [
             {
                 "subject": timeline.subject,
@@ -500,7 +508,7 @@ class IncidentList:
                 "timeline": format_timeline(timeline.lines, self.now_us),
                 "incident": self.one(causes[id]) if id in causes else None,
             }
-            for id, timeline in found.items()
+            for id, timeline in timelines.items()
         ]
 
     def items(self, id: str, after: str = "") -> Json:
@@ -509,24 +517,24 @@ class IncidentList:
         If it affects only one, the result has that item's history under ``timeline`` instead. An
         unknown outcome has its own ``incident``, through which it can be resolved alone.
         """
-        position = Position.parse(after)
+        position = IncidentCursor.parse(after)
         query = select(incidents).where(IS_OPEN, belongs_to(id))
         if position is not None:
-            query = query.where(_later(incidents.c.opened_at, incidents.c.subject_id, position))
+            query = query.where(_is_after(incidents.c.opened_at, incidents.c.subject_id, position))
         order = (incidents.c.opened_at, incidents.c.subject_id)
         rows = self.db.conn.execute(query.order_by(*order).limit(ITEMS_SHOWN + 1)).mappings().all()
         if position is None and len({row["subject_id"] for row in rows}) == 1:
-            only = [UUID(row["subject_id"]) for row in rows[:1] if _has_timeline(row)]
-            document = load_timelines(self.db, only)
+            subject_ids = [UUID(row["subject_id"]) for row in rows[:1] if _has_timeline(row)]
+            timelines = load_timelines(self.db, subject_ids)
             formatted = [
                 line
-                for timeline in document.values()
+                for timeline in timelines.values()
                 for line in format_timeline(timeline.lines, self.now_us)
             ]
             return {"items": [], "next": None, "timeline": formatted}
         subjects = Subjects(self.db.conn, rows)
         unknown = [row for row in rows if _is_unknown(row["kind"])]
-        own = {one["id"]: one for one in self._format_items(unknown)}
+        item_incidents = {incident["id"]: incident for incident in self._format_items(unknown)}
         last = rows[ITEMS_SHOWN - 1] if len(rows) > ITEMS_SHOWN else None
         return {
             "items": [
@@ -535,7 +543,7 @@ class IncidentList:
                     "tenant": info.tenant,
                     "id": row["subject_id"],
                     "at": moment(row["opened_at"]),
-                    "incident": own.get(f"{ITEM}{row['incident_id']}"),
+                    "incident": item_incidents.get(f"{ITEM}{row['incident_id']}"),
                 }
                 for row in rows[:ITEMS_SHOWN]
             ],
@@ -556,20 +564,20 @@ class IncidentList:
     # --- Loading and formatting
 
     def _groups(
-        self, after: Position | None, limit: int, is_part: ColumnElement[bool]
+        self, after: IncidentCursor | None, limit: int, is_part: ColumnElement[bool]
     ) -> Sequence[Row[Any]]:
         """Return a page of open incidents, oldest first, with one row for each distinct cause."""
         oldest = select(incidents.c.cause).where(IS_OPEN, is_part).order_by(incidents.c.opened_at)
         if after is not None:
             oldest = oldest.where(incidents.c.opened_at >= after.since)
         scanned = self.db.conn.execute(oldest.limit(_SCAN_MAX)).scalars().all()
-        found = self._counted(after, limit, incidents.c.cause.in_(set(scanned)))
-        if len(found) < limit and len(scanned) == _SCAN_MAX:
-            return self._counted(after, limit, is_part)
-        return found
+        groups = self._count_by_cause(after, limit, incidents.c.cause.in_(set(scanned)))
+        if len(groups) < limit and len(scanned) == _SCAN_MAX:
+            return self._count_by_cause(after, limit, is_part)
+        return groups
 
-    def _counted(
-        self, after: Position | None, limit: int, *conditions: ColumnElement[bool]
+    def _count_by_cause(
+        self, after: IncidentCursor | None, limit: int, *conditions: ColumnElement[bool]
     ) -> Sequence[Row[Any]]:
         since = func.min(incidents.c.opened_at)
         query = (
@@ -586,7 +594,7 @@ class IncidentList:
             .limit(limit)
         )
         if after is not None:
-            query = query.having(_later(since, incidents.c.cause, after))
+            query = query.having(_is_after(since, incidents.c.cause, after))
         return self.db.conn.execute(query).all()
 
     def _format_groups(self, groups: Sequence[Row[Any]]) -> Mapping[str, Json]:
@@ -598,23 +606,25 @@ class IncidentList:
         if not groups:
             return {}
         oldest = {(row.cause, row.since) for row in groups}
-        found = self.db.conn.execute(
+        candidates = self.db.conn.execute(
             select(incidents).where(
                 IS_OPEN,
                 incidents.c.cause.in_([row.cause for row in groups]),
                 incidents.c.opened_at.in_([row.since for row in groups]),
             )
         ).mappings()
-        samples = {row["cause"]: row for row in found if (row["cause"], row["opened_at"]) in oldest}
+        samples = {
+            row["cause"]: row for row in candidates if (row["cause"], row["opened_at"]) in oldest
+        }
         # An incident has no sample if its oldest row has just closed.
         for cause in {row.cause for row in groups} - samples.keys():
-            if member := self.db.conn.execute(_members(cause).limit(1)).mappings().first():
+            if member := self.db.conn.execute(_select_members(cause).limit(1)).mappings().first():
                 samples[cause] = member
         groups = [row for row in groups if row.cause in samples]
         subjects = Subjects(self.db.conn, list(samples.values()), self.now_us)
         decisions = self.decisions(list(samples))
         sizes = {row.cause: _size(row, samples[row.cause]) for row in groups}
-        first = self._first_subjects([cause for cause, size in sizes.items() if size > 1])
+        first_names = self._first_subjects([cause for cause, size in sizes.items() if size > 1])
         entries = {}
         for row in groups:
             sample = samples[row.cause]
@@ -624,61 +634,61 @@ class IncidentList:
                 subject = self._representative(row.cause) or subject
             formatted = format_incident(row.cause, row.since, size, subject, now_us=self.now_us)
             formatted["retries_itself"] = sample["kind"] in SELF_RETRYING
-            if names := first.get(row.cause):
+            if names := first_names.get(row.cause):
                 more = f" and {size - len(names):,} more" if size > len(names) else ""
                 formatted["details"] = [["Affected", ", ".join(names) + more]]
-            last = decisions.get(row.cause)
+            decision = decisions.get(row.cause)
             if (
-                last is not None and last.at < row.since
+                decision is not None and decision.at < row.since
             ):  # about an earlier incident with this cause
-                last = None
+                decision = None
             entries[row.cause] = formatted | _progress(
-                last, running=int(row.running), decided=int(row.decided), size=size
+                decision, running=int(row.running), decided=int(row.decided), size=size
             )
         return entries
 
     def _format_items(self, rows: Sequence[RowMapping]) -> list[Json]:
         """Format each row of an incident as an incident of its own."""
         subjects = Subjects(self.db.conn, rows, self.now_us)
-        found = []
+        entries = []
         for row in rows:
             id = f"{ITEM}{row['incident_id']}"
             subject = subjects.describe(row)
-            found.append(format_incident(id, row["opened_at"], 1, subject, now_us=self.now_us))
-        return found
+            entries.append(format_incident(id, row["opened_at"], 1, subject, now_us=self.now_us))
+        return entries
 
     def _representative(self, cause: str) -> SubjectInfo | None:
         """Describe an effect that waits for a decision, if possible one that may still be sent.
 
         A deadline or a retry of a group's oldest effect must not take the buttons from the others.
         """
-        query = _members(cause).where(incidents.c.state == "open").limit(_SCAN_MAX)
+        query = _select_members(cause).where(incidents.c.state == "open").limit(_SCAN_MAX)
         rows = self.db.conn.execute(query).mappings().all()
-        found = list(map(Subjects(self.db.conn, rows, self.now_us).describe, rows))
-        return max(found, key=_may_be_sent, default=None)
+        subjects = list(map(Subjects(self.db.conn, rows, self.now_us).describe, rows))
+        return max(subjects, key=_may_be_sent, default=None)
 
     def _first_subjects(self, causes: Sequence[str]) -> Mapping[str, list[str]]:
         """Return the names of the oldest events, effects or jobs that each incident affects."""
         rows = [
             row
             for cause in causes
-            for row in self.db.conn.execute(_members(cause).limit(_FIRST_SHOWN)).mappings()
+            for row in self.db.conn.execute(_select_members(cause).limit(_FIRST_SHOWN)).mappings()
         ]
         subjects = Subjects(self.db.conn, rows)
-        found: dict[str, list[str]] = {}
+        labels: dict[str, list[str]] = {}
         for row in rows:
-            found.setdefault(row["cause"], []).append(subjects.describe(row).label)
-        return found
+            labels.setdefault(row["cause"], []).append(subjects.describe(row).label)
+        return labels
 
     def _all_subjects(self, cause: str) -> list[str]:
         """Return the names of all events, effects or jobs that an incident affects, oldest first."""
         names: list[str] = []
-        for rows in self.db.conn.execute(_members(cause)).mappings().partitions(_SCAN_MAX):
+        for rows in self.db.conn.execute(_select_members(cause)).mappings().partitions(_SCAN_MAX):
             subjects = Subjects(self.db.conn, rows)
             names += [subjects.describe(row).label for row in rows]
         return names
 
-    def _detailed(self, entry: Json) -> Json:
+    def _with_details(self, entry: Json) -> Json:
         """Return an incident's JSON with the names of all affected items added.
 
         If it affects only one item, that item's history is added instead.
@@ -687,20 +697,22 @@ class IncidentList:
             return {**entry, "details": [["Affected", ", ".join(names)]]}
         return {**entry, "timeline": self.items(entry["id"])["timeline"]}
 
-    def _other(self, one: DerivedIncident) -> Json:
-        formatted = format_incident(one.id, one.since, one.size, one.info, now_us=self.now_us)
+    def _format_derived(self, derived: DerivedIncident) -> Json:
+        formatted = format_incident(
+            derived.id, derived.since, derived.size, derived.info, now_us=self.now_us
+        )
         # A resolution closes a device's incident, so an open one has failed again.
-        is_back = one.info.kind == "device" and self.decisions([one.id])
-        return {**formatted, "note": _FAILED_AGAIN} if is_back else formatted
+        has_failed_again = derived.info.kind == "device" and self.decisions([derived.id])
+        return {**formatted, "note": _FAILED_AGAIN} if has_failed_again else formatted
 
     def decisions(self, ids: Sequence[str]) -> Mapping[str, Decision]:
         """Return the latest operator decision on each of these incidents, by incident id."""
         return {
             row["subject"].removeprefix(VERB): Decision.read(row)
-            for row in reversed(self._newest(ids))
+            for row in reversed(self._read_audit_records(ids))
         }
 
-    def _newest(self, ids: Sequence[str]) -> Sequence[RowMapping]:
+    def _read_audit_records(self, ids: Sequence[str]) -> Sequence[RowMapping]:
         subjects = [f"{VERB}{id}" for id in ids]
         query = select(audit_log).where(audit_log.c.subject.in_(subjects))
         return self.db.conn.execute(query.order_by(audit_log.c.at.desc())).mappings().all()
@@ -718,8 +730,8 @@ def _progress(last: Decision | None, *, running: int, decided: int, size: int) -
         text = "Retrying the oldest one." if running else "The oldest one succeeded."
         return {"note": _FAILED_AGAIN if failed else {"text": text, "tone": "good"}}
     if running:
-        of = max(last.of, decided)
-        return {"progress": {"done": of - decided, "of": of, "failed": failed}}
+        total = max(last.of, decided)
+        return {"progress": {"done": total - decided, "of": total, "failed": failed}}
     return {"note": _FAILED_AGAIN} if failed else {}
 
 
@@ -731,13 +743,13 @@ def _is_unknown(stored_kind: str) -> bool:
     return KIND_OF.get(stored_kind) in ("unknown_outcome", unknown_requests.KIND)
 
 
-def _members(id: str) -> Select[Any]:
+def _select_members(id: str) -> Select[Any]:
     order = (incidents.c.opened_at, incidents.c.incident_id)
     return select(incidents).where(IS_OPEN, belongs_to(id)).order_by(*order)
 
 
-def _later(
-    since: ColumnElement[int], id: ColumnElement[str], than: Position
+def _is_after(
+    since: ColumnElement[int], id: ColumnElement[str], than: IncidentCursor
 ) -> ColumnElement[bool]:
     return or_(since > than.since, and_(since == than.since, id > than.id))
 

@@ -128,16 +128,16 @@ def decide(
         RetryTransactionError: The same request ran concurrently. Retry the transaction.
     """
     action_id = _action_id(request.actor, request.key)
-    known = find_same(db.conn, action_id, VERB + request.action, VERB + id)
-    if known is not None and not known["after"]:
+    record = find_same(db.conn, action_id, VERB + request.action, VERB + id)
+    if record is not None and not record["after"]:
         raise ActionRejectedError(
             "This resolution was already applied, and its record has been erased."
         )
-    if known is not None:
-        stored: Json = json.loads(known["after"])["entry"]
+    if record is not None:
+        stored: Json = json.loads(record["after"])["entry"]
         return stored
     # The second statement sees a row that replaced the one whose lock the first waited for.
-    rows = _locked(db.conn, id) or _locked(db.conn, id)
+    rows = _lock_rows(db.conn, id) or _lock_rows(db.conn, id)
     incident_list = IncidentList(db, external)
     entry = incident_list.one(id)
     if entry is None or request.action not in {option["action"] for option in entry["actions"]}:
@@ -153,10 +153,12 @@ def decide(
         )
     # A confirmed retry of an unknown outcome is the decision that it failed, and a new attempt.
     decision = replace(request, action="mark-failed") if "confirmation" in option else request
-    chosen = _chosen(_allowing(db, _of_subject(db.conn, rows, request.subject), request), decision)
-    if rows and not chosen:  # all subjects are already being retried
+    selected_rows = _select_rows(
+        _filter_allowed(db, _filter_by_subject(db.conn, rows, request.subject), request), decision
+    )
+    if rows and not selected_rows:  # all subjects are already being retried
         raise ActionRejectedError(_conflict_message(incident_list, id, request))
-    value = _parse_result(request, len({row["subject_id"] for row in chosen}))
+    value = _parse_result(request, len({row["subject_id"] for row in selected_rows}))
     response = _build_response(request.status, value) if request.action == "respond" else None
     action = Action(
         action_id=action_id,
@@ -169,21 +171,21 @@ def decide(
         if external is not None and entry["kind"] == "device":
             external.decide(id, request.action, action.reason)
         elif entry["kind"] == unknown_requests.KIND:
-            after["requests"] = _resolve_requests(db, action, chosen, response)
+            after["requests"] = _resolve_requests(db, action, selected_rows, response)
             after["status"] = response and response.status_code
         else:
             _Resolver(db, registry, action, request.approver, value).apply(
-                id, chosen, decision.action
+                id, selected_rows, decision.action
             )
-        now = _afterwards(IncidentList(db, external), id, entry, request)
+        current = _format_after_resolution(IncidentList(db, external), id, entry, request)
         # Errors and details may quote a payload, and the audit log is not encrypted.
-        after["entry"] = {**now, "error": None, "details": []}
+        after["entry"] = {**current, "error": None, "details": []}
         info = {name: entry[name] for name in ("subject", "summary", "count")}
         if option.get("needs_approver"):
             after["approved_by"] = request.approver
         if "confirmation" in option:
             after["confirmed"] = option["confirmation"]
-        return {**info, "of": max(1, len(chosen))}, after
+        return {**info, "of": max(1, len(selected_rows))}, after
 
     perform(db, action, VERB + request.action, VERB + id, work)
     result: Json = after["entry"]
@@ -214,14 +216,14 @@ def _check_approval(request: ResolutionRequest, *, is_needed: bool) -> None:
     If ``is_needed``, the request must either name an approver or set ``no_approver``. Otherwise it
     must do neither.
     """
-    given = (request.approver is not None) + request.no_approver
+    choice_count = (request.approver is not None) + request.no_approver
     if not is_needed:
-        if given:
+        if choice_count:
             raise ReasonMissingError(
                 "This resolution takes no approver, because it does not decide an unknown "
                 "outcome. Remove --approver and --no-approver."
             )
-    elif given != 1:
+    elif choice_count != 1:
         raise ReasonMissingError(
             "The outcome is unknown, so this decision cannot be verified. Either name a second "
             "approver (--approver NAME), or confirm that there is none (--no-approver)."
@@ -278,7 +280,7 @@ def _resolve_requests(
     return ids
 
 
-def _allowing(
+def _filter_allowed(
     db: AppConnection, rows: Sequence[RowMapping], request: ResolutionRequest
 ) -> Sequence[RowMapping]:
     """Leave out the subjects that do not allow the action, such as a request that has since responded."""
@@ -287,21 +289,23 @@ def _allowing(
     if kind == unknown_requests.REQUEST:
         allowed = set(unknown_requests.load(db.conn, ids, is_locking=True))
     elif kind == records.EFFECT:
-        do = request.action.removesuffix("-first")
+        verb = request.action.removesuffix("-first")
         now_us = db.now_us()
         effects = records.views(db.conn, list(map(UUID, ids)))
-        allowed = {str(one.effect_id) for one in effects if do in actions_of(one, now_us)}
+        allowed = {
+            str(effect.effect_id) for effect in effects if verb in actions_of(effect, now_us)
+        }
     else:
         return rows
-    found = [row for row in rows if row["subject_id"] in allowed]
-    if not found:
+    allowed_rows = [row for row in rows if row["subject_id"] in allowed]
+    if not allowed_rows:
         raise ActionRejectedError(
             f"{request.action} does not apply to it any more. Review the incident again."
         )
-    return found
+    return allowed_rows
 
 
-def _of_subject(
+def _filter_by_subject(
     conn: Connection, rows: Sequence[RowMapping], subject: str | None
 ) -> Sequence[RowMapping]:
     """Filter an incident's rows to those about one business key, such as ``order/77``.
@@ -313,17 +317,17 @@ def _of_subject(
         return rows
     ids = list(subjects_named(conn, subject))
     handlers = select(tasks.all_tasks.c.task_id).where(tasks.all_tasks.c.cause_id.in_(ids))
-    named = {str(id) for id in (*ids, *conn.scalars(handlers))}
-    found = [row for row in rows if row["subject_id"] in named]
-    tenants = set(tenants_of(conn, [UUID(row["subject_id"]) for row in found]).values())
+    subject_ids = {str(id) for id in (*ids, *conn.scalars(handlers))}
+    subject_rows = [row for row in rows if row["subject_id"] in subject_ids]
+    tenants = set(tenants_of(conn, [UUID(row["subject_id"]) for row in subject_rows]).values())
     if len(tenants) > 1:
         raise ActionRejectedError(
             f"{subject} exists in several tenants. Name one, as in {max(filter(None, tenants))}:{subject}."
         )
-    return found
+    return subject_rows
 
 
-def _locked(conn: Connection, id: str) -> Sequence[RowMapping]:
+def _lock_rows(conn: Connection, id: str) -> Sequence[RowMapping]:
     """Lock and return an incident's unresolved rows, one per affected event, effect or job.
 
     The lock keeps two operators from resolving the incident at the same time.
@@ -340,21 +344,21 @@ def _locked(conn: Connection, id: str) -> Sequence[RowMapping]:
     )
 
 
-def _chosen(rows: Sequence[RowMapping], request: ResolutionRequest) -> Sequence[RowMapping]:
+def _select_rows(rows: Sequence[RowMapping], request: ResolutionRequest) -> Sequence[RowMapping]:
     """Select the rows of an incident, one per affected item, that an operator's action applies to.
 
     ``retry-first`` selects only the oldest. Actions that discard items, set their outcome or choose
     a payload skip the rows that were added after the operator viewed the incident.
     """
-    still = [row for row in rows if row["state"] == "open"]
+    open_rows = [row for row in rows if row["state"] == "open"]
     if request.action == "retry-first":
-        return still[:1]
+        return open_rows[:1]
     if request.action in _NEED_REVIEW:
-        seen = [row for row in still if row["opened_at"] <= request.seen_us]
-        if still and not seen:
+        reviewed_rows = [row for row in open_rows if row["opened_at"] <= request.seen_us]
+        if open_rows and not reviewed_rows:
             raise ActionRejectedError("The incident has changed since you saw it. Review it again.")
-        return seen
-    return still
+        return reviewed_rows
+    return open_rows
 
 
 def _conflict_message(incident_list: IncidentList, id: str, request: ResolutionRequest) -> str:
@@ -369,12 +373,12 @@ def _conflict_message(incident_list: IncidentList, id: str, request: ResolutionR
     return f"{who} already applied a different resolution. Your action was not applied."
 
 
-def _afterwards(
+def _format_after_resolution(
     incident_list: IncidentList, id: str, before: Json, request: ResolutionRequest
 ) -> Json:
     """Return the incident's JSON for display right after an operator has acted on it."""
-    now = None if request.action == "acknowledge" else incident_list.one(id)
-    if now is None:
+    current = None if request.action == "acknowledge" else incident_list.one(id)
+    if current is None:
         info = {
             "at": moment(incident_list.now_us),
             "by": request.actor,
@@ -388,10 +392,10 @@ def _afterwards(
         closed = {**before, "description": ""}  # it may quote a payload, and the result is audited
         return {**closed, "version": incident_list.now_us, "timeline": None, "ended": end}
     if request.action == "retry-first":
-        now["note"] = {"text": "Retrying the oldest one.", "tone": "good"}
+        current["note"] = {"text": "Retrying the oldest one.", "tone": "good"}
     elif request.action == "retry":
-        now["progress"] = {"done": 0, "of": now["count"], "failed": 0}
-    return {**now, "timeline": None}
+        current["progress"] = {"done": 0, "of": current["count"], "failed": 0}
+    return {**current, "timeline": None}
 
 
 def effect_target(
@@ -408,9 +412,9 @@ def effect_target(
             "This resolution needs your application, to run the effect's `done` "
             "callbacks. Pass --app MODULE:APP."
         )
-    declared = effects_of(registry).definitions.get((effect.api, effect.function))
-    listening = () if declared is None else tuple(sorted(declared.done_handlers))
-    return EffectToChange(effect.effect_id, contract, Delays(done_handlers=listening))
+    definition = effects_of(registry).definitions.get((effect.api, effect.function))
+    done_handlers = () if definition is None else tuple(sorted(definition.done_handlers))
+    return EffectToChange(effect.effect_id, contract, Delays(done_handlers=done_handlers))
 
 
 class _Resolver:
@@ -430,30 +434,32 @@ class _Resolver:
         self._registry = registry
         self._action = action
 
-    def apply(self, id: str, rows: Sequence[RowMapping], do: str) -> None:
-        """Apply the action ``do``, such as ``retry``, to each given row of an incident."""
-        if do == "acknowledge":
+    def apply(self, id: str, rows: Sequence[RowMapping], verb: str) -> None:
+        """Apply the action ``verb``, such as ``retry``, to each given row of an incident."""
+        if verb == "acknowledge":
             self._close([row["subject_id"] for row in rows])
         elif not rows or rows[0]["subject_kind"] == "queue":
-            pauses.resume(self._db, self._part(id), Registry(), *parse_scope(id))
+            pauses.resume(self._db, self._item_action(id), Registry(), *parse_scope(id))
         else:
             ids = [UUID(row["subject_id"]) for row in rows]
-            {"task": self._handlings, "effect": self._effects, "receipt": self._events}[
-                rows[0]["subject_kind"]
-            ](ids, do)
-            if do == "mark-failed":
+            {
+                "task": self._resolve_tasks,
+                "effect": self._resolve_effects,
+                "receipt": self._resolve_events,
+            }[rows[0]["subject_kind"]](ids, verb)
+            if verb == "mark-failed":
                 # Not the same incident, whose other effects would have no buttons until these have run.
-                regroup(self._db.conn, ids, cause_digest(do, rows[0]["cause"]))
+                regroup(self._db.conn, ids, cause_digest(verb, rows[0]["cause"]))
 
     def _close(self, subject_ids: Sequence[str | UUID]) -> None:
         close_subjects(self._db, subject_ids, by=self._action.actor, note=self._action.reason)
 
-    def _handlings(self, ids: Sequence[UUID], do: str) -> None:
+    def _resolve_tasks(self, ids: Sequence[UUID], verb: str) -> None:
         # A task that is still being retried may run until its timeout, and then needs its incident's
         # row, which is locked here. It stays in the incident.
         if not (ids := tasks.lock_idle(self._db.conn, ids)):
             raise ActionRejectedError("It is running. Try again when this attempt has ended.")
-        if do == "discard":
+        if verb == "discard":
             why = f"Discarded by {self._action.actor}: {self._action.reason}"
             tasks.cancel(self._db, ids, why=why)
             self._close(ids)
@@ -461,43 +467,45 @@ class _Resolver:
             tasks.retry(self._db, ids)
             mark_retrying(self._db.conn, ids, self._action.action_id)
 
-    def _effects(self, ids: Sequence[UUID], do: str) -> None:
+    def _resolve_effects(self, ids: Sequence[UUID], verb: str) -> None:
         for id in dict.fromkeys(ids):
             effect = view(self._db.conn, id)
             assert effect is not None, "an effect with an open incident is never deleted"
-            self._effect(effect, do)
+            self._resolve_effect(effect, verb)
 
-    def _effect(self, effect: EffectView, do: str) -> None:
+    def _resolve_effect(self, effect: EffectView, verb: str) -> None:
         target = effect_target(self._db.conn, self._registry, effect)
         is_unknown = effect.state in UNRESOLVED
-        if is_unknown and do == "discard":
-            effect_actions.give_up(self._db, self._part(f"{effect.effect_id}/{do}"), target)
+        if is_unknown and verb == "discard":
+            effect_actions.give_up(
+                self._db, self._item_action(f"{effect.effect_id}/{verb}"), target
+            )
             return
-        if is_unknown and do in ("retry", "retry-first"):
+        if is_unknown and verb in ("retry", "retry-first"):
             raise ActionRejectedError("Its outcome has become unknown. Review the incident again.")
-        if is_unknown or do == "mark-succeeded":
+        if is_unknown or verb == "mark-succeeded":
             effect_actions.resolve_manually(
                 self._db,
-                self._part(f"{effect.effect_id}/decide"),
+                self._item_action(f"{effect.effect_id}/decide"),
                 target,
-                has_acted=do == "mark-succeeded",
+                has_acted=verb == "mark-succeeded",
                 evidence=self._action.reason,
                 result=self._result,
                 approved_by=self._approver,
             )
-        if do == "mark-succeeded":
+        if verb == "mark-succeeded":
             return
-        part = self._part(f"{effect.effect_id}/{do}")
-        if do == "accept":
-            effect_actions.accept(self._db, part, target)
-        elif do not in ("discard", "mark-failed-only"):
-            effect_actions.retry(self._db, part, target)
+        item_action = self._item_action(f"{effect.effect_id}/{verb}")
+        if verb == "accept":
+            effect_actions.accept(self._db, item_action, target)
+        elif verb not in ("discard", "mark-failed-only"):
+            effect_actions.retry(self._db, item_action, target)
         elif effect.state is EffectState.REJECTED:  # there is nothing to cancel
             self._close([effect.effect_id])
         else:
-            effect_actions.cancel(self._db, part, target)
+            effect_actions.cancel(self._db, item_action, target)
 
-    def _events(self, ids: Sequence[UUID], do: str) -> None:
+    def _resolve_events(self, ids: Sequence[UUID], verb: str) -> None:
         """Resolve quarantined or conflicting events.
 
         An event that the handlers do not accept stays in the incident. If that is true of all, the
@@ -505,10 +513,10 @@ class _Resolver:
         """
         errors = []
         for id in ids:
-            needs_handlers = do in ("release", "accept-both")
+            needs_handlers = verb in ("release", "accept-both")
             source = self._source_config(id) if needs_handlers else None
             try:
-                self._event(id, do, source)
+                self._resolve_event(id, verb, source)
             except ActionRejectedError as e:
                 if not needs_handlers:
                     raise
@@ -516,18 +524,22 @@ class _Resolver:
         if errors and len(errors) == len(ids):
             raise errors[0]
 
-    def _event(self, id: UUID, do: str, source: tuple[SourceConfig, Routes] | None) -> None:
+    def _resolve_event(
+        self, id: UUID, verb: str, source: tuple[SourceConfig, Routes] | None
+    ) -> None:
         db = self._db
-        part = self._part(str(id))
-        if do == "reject":
-            reject_quarantine(db, part, id)
-        elif source is not None and do == "release":
-            release_quarantine(db, part, id, source_config=source[0], routes=source[1])
+        item_action = self._item_action(str(id))
+        if verb == "reject":
+            reject_quarantine(db, item_action, id)
+        elif source is not None and verb == "release":
+            release_quarantine(db, item_action, id, source_config=source[0], routes=source[1])
         else:
             if source is not None:
                 quarantine.accept(db, id, source_config=source[0], routes=source[1])
             # Only the conflict: the event may also be in quarantine.
-            close_subjects(db, [id], by=part.actor, note=part.reason, only="receipt_conflict")
+            close_subjects(
+                db, [id], by=item_action.actor, note=item_action.reason, only="receipt_conflict"
+            )
 
     def _source_config(self, receipt_id: UUID) -> tuple[SourceConfig, Routes]:
         source = self._db.conn.execute(
@@ -541,12 +553,12 @@ class _Resolver:
             )
         return source_config, routes_of(self._registry, source)
 
-    def _part(self, what: str) -> Action:
+    def _item_action(self, item: str) -> Action:
         """Build the audit log entry for one of the items that a resolution affects.
 
-        ``what`` identifies the item. A repeated request produces an entry with the same id.
+        ``item`` identifies the item. A repeated request produces an entry with the same id.
         """
-        id = uuid5(self._action.action_id, what)
+        id = uuid5(self._action.action_id, item)
         return Action(action_id=id, actor=self._action.actor, reason=self._action.reason)
 
 

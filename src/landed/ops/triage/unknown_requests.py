@@ -50,9 +50,9 @@ def name_of(id: str) -> str:
 
 def find_incidents(conn: Connection, text: str) -> Sequence[Row[Any]]:
     """Return the open incident rows of the request that has this name or this full id."""
-    if (found := _NAME.fullmatch(text.strip())) is None:
+    if (match := _NAME.fullmatch(text.strip())) is None:
         return ()
-    is_named = incidents.c.subject_id.startswith(found[1])
+    is_named = incidents.c.subject_id.startswith(match[1])
     return conn.execute(select(incidents).where(_IS_REPORTED, is_named)).all()
 
 

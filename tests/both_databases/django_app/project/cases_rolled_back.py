@@ -185,7 +185,7 @@ def test_the_system_checks_report_misconfigured_databases_routers_and_urls(alone
 def test_django_settings_can_replace_and_override_landeds_environment_variables(
     alone, settings, client, db, monkeypatch
 ):
-    monkeypatch.setattr(keys, "_HELD", [])
+    monkeypatch.setattr(keys, "_PROCESS_KEYS", [])
     monkeypatch.setenv("LANDED_DEV", "1")
     monkeypatch.setenv("LANDED_METRICS_TOKEN", "variable")
     settings.LANDED_DEV, settings.LANDED_METRICS_TOKEN = False, "setting"
