@@ -182,7 +182,8 @@ class Resources:
             settings.duplicate_wait.total_seconds(), settings.unknown_after.total_seconds()
         )
         ttl = settings.retention if settings.response_ttl is None else settings.response_ttl
-        store.response_ttl = store.response_ttl if ttl is None else ttl
+        if ttl is not None:
+            store.response_ttl = ttl
         if self.flask_database is not None:
             store.scoped = self.flask_database.current_session
             store.is_session_optional = True
@@ -202,7 +203,8 @@ class Resources:
         """The registry, the connection pool and the startup sequence that all features share."""
         from landed.ops.releases import record_release, reject_unsafe_release
 
-        self.keys.runtime = runtime = self._create_runtime()
+        runtime = self._create_runtime()
+        self.keys.runtime = runtime
         runtime.find_history = self.find_history
         runtime.declarations.append(self._declare_settings)
         runtime.on_open.append(records.register_all)
@@ -261,7 +263,10 @@ class Resources:
     @property
     def has_work(self) -> bool:
         """Whether anything is registered that a worker runs. Idempotent routes need none."""
-        return self.has_runtime and bool(self.runtime.declarations[1:] or self.runtime.followers)
+        if not self.has_runtime:
+            return False
+        # The first declaration is always `_declare_settings`.
+        return bool(self.runtime.declarations[1:] or self.runtime.followers)
 
     def has_dashboard(self, *, has_auth: bool) -> bool:
         """Return whether to serve ``/landed``. For aggregates alone, that needs a login and a database."""
@@ -369,7 +374,8 @@ class Resources:
         with self._entering:
             was_running = self.is_running
             self.is_running = True
-        if was_running:  # an application may use both this and install(), and a test two clients
+        # An application may use both this and install(), and a test may start two clients.
+        if was_running:
             if self.store is not None:
                 await self.store.check_host()
             yield
@@ -378,9 +384,8 @@ class Resources:
             stack.callback(setattr, self, "is_running", False)
             if self.store is not None:
                 await stack.enter_async_context(self.store.lifespan())
-            if not self.settings.auto_migrate and (
-                self.has_once or self.settings.caller is not None
-            ):
+            uses_keys = self.has_once or self.settings.caller is not None
+            if uses_keys and not self.settings.auto_migrate:
                 await self.keys.check_tables()
             if not (self.has_runtime and self.runtime.is_in_harness):  # a dashboard may create it
                 stack.push_async_callback(self._close_runtime)

@@ -1,1 +1,1 @@
-"""Internal utilities: IDs, errors, clocks, fingerprints and PostgreSQL connections."""
+"""Internal utilities, such as errors, settings, clocks, fingerprints and encryption keys."""

@@ -89,7 +89,9 @@ class _Protocol(TimedProtocol):
     """A connection that logs no requests, and that evicts the oldest one if there are too many."""
 
     def connection_made(self, transport: asyncio.Transport) -> None:  # type: ignore[override]
-        self.access_log, self.logger, self.opened_at = False, _LOGGER, self.loop.time()
+        self.access_log = False
+        self.logger = _LOGGER
+        self.opened_at = self.loop.time()
         if len(self.connections) >= CONNECTIONS_MAX:
             # Uvicorn's own limit would let idle connections turn every probe into a 503.
             oldest = min(self.connections, key=attrgetter("opened_at"))

@@ -83,7 +83,8 @@ class NonDecreasingClock:
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
         self._lock = threading.Lock()
-        self._last_us = self._anchor_us = int(clock.wall_ms()) * 1000
+        self._anchor_us = int(clock.wall_ms()) * 1000
+        self._last_us = self._anchor_us
         self._anchor_ms = clock.monotonic_ms()
 
     def now_us(self) -> int:
@@ -97,7 +98,8 @@ class NonDecreasingClock:
             expected_us = self._anchor_us + int(elapsed_ms * 1000)
             if wall_us >= expected_us - STEP_US:
                 self._last_us = max(self._last_us, wall_us)
-                self._anchor_us, self._anchor_ms = self._last_us, self._clock.monotonic_ms()
+                self._anchor_us = self._last_us
+                self._anchor_ms = self._clock.monotonic_ms()
             else:
                 self._last_us = max(self._last_us, expected_us)
             return self._last_us
@@ -110,6 +112,7 @@ class NonDecreasingClock:
         behind_us = stored_us - self.now_us()
         if behind_us > 0:
             with self._lock:
-                self._last_us = self._anchor_us = max(stored_us, self._last_us)
+                self._last_us = max(stored_us, self._last_us)
+                self._anchor_us = self._last_us
                 self._anchor_ms = self._clock.monotonic_ms()
         return max(0, behind_us)

@@ -130,9 +130,11 @@ def clean_credential(value: Any, name: str) -> Any:
     Raises:
         ConfigurationError: It has a character that a header cannot have. The message does not quote it.
     """
-    if not isinstance(value := unwrap_setting(value), str):
+    value = unwrap_setting(value)
+    if not isinstance(value, str):
         return value
-    if not ((value := value.strip()).isascii() and value.isprintable()):
+    value = value.strip()
+    if not (value.isascii() and value.isprintable()):
         raise ConfigurationError(
             f"{name} contains a control character or one that is not ASCII. Correct its value."
         )
@@ -154,8 +156,10 @@ def dev_token() -> str:
         path = Path.home() / ".cache" / "landed" / "dev-token"
         path.parent.mkdir(parents=True, exist_ok=True)
         path.touch(0o600)
-        if not (token := path.read_text("ascii").strip()):
-            path.write_text(token := secrets.token_hex(16), "ascii")
+        token = path.read_text("ascii").strip()
+        if not token:
+            token = secrets.token_hex(16)
+            path.write_text(token, "ascii")
     except (OSError, RuntimeError) as e:
         raise ConfigurationError(
             f"The development token cannot be stored: {e}. Set LANDED_DEV_TOKEN to a random value."
@@ -207,8 +211,14 @@ def prepare_error(error: BaseException | str) -> str:
     store become question marks. Shorten the text afterwards, since half a URL may not be recognized.
     """
     text = error if isinstance(error, str) else f"{type(error).__name__}: {error}"
-    text = _URL_SECRETS.sub(lambda url: url.expand(r"\1\2") + HIDDEN * bool(url[3] or url[4]), text)
+    text = _URL_SECRETS.sub(_mask_url, text)
     return text.encode(errors="replace").decode().replace("\0", "?")
+
+
+def _mask_url(url: re.Match[str]) -> str:
+    separator_and_host = url.expand(r"\1\2")
+    has_path_or_query = url[3] or url[4]
+    return separator_and_host + HIDDEN if has_path_or_query else separator_and_host
 
 
 def log_exception(
@@ -220,16 +230,16 @@ def log_exception(
 ) -> None:
     """Log an error with its traceback. If that has something to mask, it is logged as text instead."""
     parts = [] if error is None else traceback.format_exception(error)
-    if all(
-        prepare_error(part) == part for part in parts if not part.lstrip(" |").startswith('File "')
-    ):
+    # Source locations are not checked.
+    texts = (part for part in parts if not part.lstrip(" |").startswith('File "'))
+    if all(prepare_error(text) == text for text in texts):
         logger.log(level, message, *args, exc_info=error)
     else:
         logger.log(level, f"{message}\n%s", *args, prepare_error("".join(parts)))  # noqa: G004
 
 
 def printable(text: str) -> str:
-    """Escape control characters, including line breaks, as in JSON, so that a terminal obeys none."""
+    """Escape control characters and line breaks as in JSON, so that a terminal does not interpret them."""
     if text.isprintable():
         return text
     return "".join(c if c.isprintable() else json.dumps(c)[1:-1] for c in text)
@@ -243,7 +253,8 @@ def redacted_in(message: str, words: Iterable[str]) -> str:
     """
     for word in words:
         for address in (word, word.partition("=")[2]):
-            if address and (masked := redacted(address)) != address:
+            masked = redacted(address)
+            if masked != address:
                 message = message.replace(address, masked)
     return message
 

@@ -208,7 +208,8 @@ def _create_cipher(key: str) -> tuple[bytes, Fernet]:
     from cryptography.fernet import Fernet  # noqa: PLC0415  # an extra
 
     try:
-        secret = base64.b64decode(key.strip(), altchars=_ALTCHARS[bool({*"-_"} & {*key})])
+        is_url_safe = not {"-", "_"}.isdisjoint(key)
+        secret = base64.b64decode(key.strip(), altchars=b"-_" if is_url_safe else b"+/")
     except (binascii.Error, ValueError):
         secret = b""
     if len(secret) != KEY_BYTES:
@@ -220,7 +221,6 @@ def _create_cipher(key: str) -> tuple[bytes, Fernet]:
     return name, Fernet(base64.urlsafe_b64encode(secret))
 
 
-_ALTCHARS: Final = (b"+/", b"-_")
 _PROCESS_KEYS: Final[list[PayloadKeys]] = []
 """This process's keys, once configured."""
 
@@ -287,7 +287,7 @@ KEY_BYTES_MIN: Final = 16
 def load_digest_key(key: bytes | None) -> bytes | None:
     """Return the secret that Landed uses to hash payloads, or ``None`` if none is configured.
 
-    The secret is taken from ``given``, ``LANDED_DIGEST_KEY`` or the file named by
+    The secret is taken from ``key``, ``LANDED_DIGEST_KEY`` or the file named by
     ``LANDED_DIGEST_KEY_FILE``, in that order. Without one, Landed uses the secret in its database.
 
     Raises:

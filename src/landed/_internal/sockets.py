@@ -40,7 +40,8 @@ def is_direct_host(host: str) -> bool:
     Servers without authentication reject other names to prevent DNS rebinding attacks. Browsers
     never send an empty header.
     """
-    name = host.rpartition(":")[0] if host.rpartition(":")[2].isdecimal() else host
+    before_colon, _, port = host.rpartition(":")
+    name = before_colon if port.isdecimal() else host
     if name.lower() in ("", "localhost"):
         return True
     try:

@@ -48,9 +48,8 @@ class OpenFiles:
         The connection must have been used, because SQLite opens the files lazily.
         """
         self._path = os.fspath(path)
-        self._identities = {
-            name: _identity(name) for name in [self._path + suffix for suffix in _SUFFIXES]
-        }
+        names = [self._path + suffix for suffix in _SUFFIXES]
+        self._identities = {name: _identity(name) for name in names}
         self._lock_descriptors: list[int] = []
         if is_sole and sys.platform == "linux":
             for suffix, start, length in _LOCKED_RANGES:

@@ -42,5 +42,8 @@ def static_file(name: str, *folders: Traversable) -> StaticFile | None:
     kind = _KINDS.get(name.rpartition(".")[2])
     if kind is None or len(name) > 100 or not name.isascii() or "/" in name or "\\" in name:
         return None
-    found = next((file for folder in folders if (file := folder / name).is_file()), None)
-    return None if found is None else StaticFile(f"{kind}; charset=utf-8", found.read_bytes())
+    for folder in folders:
+        file = folder / name
+        if file.is_file():
+            return StaticFile(f"{kind}; charset=utf-8", file.read_bytes())
+    return None

@@ -24,7 +24,8 @@ def parse_tenant(value: object) -> str:
             f"A tenant must be a str, an int or a UUID, not {type(value).__name__}. Pass its id or "
             "its schema name."
         )
-    if not _NAME.fullmatch(name := str(value)):
+    name = str(value)
+    if not _NAME.fullmatch(name):
         raise TenantError(
             f"The tenant {name[:70]!a} is invalid. Use 1 to 63 ASCII letters, digits and '_.@-', "
             "starting with a letter, a digit or '_'."

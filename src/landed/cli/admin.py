@@ -94,11 +94,10 @@ def _encrypt(database: Database) -> CommandResult:
     is_overwritten = overwrite_erased(database.engine)
     counts_by_key = keys_needed(database)
     other_keys = {name: count for name, count in counts_by_key.items() if name != newest.hex()}
-    lines = (
-        [f"All payloads are encrypted with key {newest.hex()}."]
-        if not other_keys
-        else format_key_counts(counts_by_key)
-    )
+    if other_keys:
+        lines = format_key_counts(counts_by_key)
+    else:
+        lines = [f"All payloads are encrypted with key {newest.hex()}."]
     if not is_overwritten:
         lines.append(STILL_IN_FILE)
     return CommandResult(
@@ -170,13 +169,12 @@ def audit(
         if store is not None and (id := store.find_id(what)) is not None:
             ids.append(id)
     rows = db.read_sync(lambda tx: audit_log.list_payload_access(tx.conn, ids, limit=limit))
-    lines = [
-        (
-            f"{when(row['at'])}  {row['actor']}  {row['subject']}  "
-            f"{'payload' if row['action'] == audit_log.REVEAL else 'timeline'}: {row['reason']}"
+    lines = []
+    for row in rows:
+        viewed_part = "payload" if row["action"] == audit_log.REVEAL else "timeline"
+        lines.append(
+            f"{when(row['at'])}  {row['actor']}  {row['subject']}  {viewed_part}: {row['reason']}"
         )
-        for row in rows
-    ]
     return CommandResult([dict(row) for row in rows], lines or ["No payload access is recorded."])
 
 
@@ -265,6 +263,9 @@ def usage(db: OpenedDatabase) -> CommandResult:
     tables = db.read_sync(lambda tx: usage.usage(tx.conn))
     lines = [f"{'table':<28}{'rows':>12}{'bytes':>16}{'per row':>9}  policy"]
     for table, rows, size, policy in tables:
-        total, per_row = ("?", "?") if size is None else (f"{size:,}", f"{size // max(rows, 1):,}")
-        lines += [f"{table:<28}{rows:>12,}{total:>16}{per_row:>9}  {policy}"] if rows else []
+        if not rows:
+            continue
+        total = "?" if size is None else f"{size:,}"
+        per_row = "?" if size is None else f"{size // rows:,}"
+        lines.append(f"{table:<28}{rows:>12,}{total:>16}{per_row:>9}  {policy}")
     return CommandResult([table_usage._asdict() for table_usage in tables], lines)

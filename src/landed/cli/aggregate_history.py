@@ -14,7 +14,8 @@ def explain_aggregate(
     app: Landed | None, db: OpenedDatabase | None, action: Action, subject: str, *, reveal: bool
 ) -> CommandResult:
     """Return the history of the aggregate ``subject``. The result is empty if there is none."""
-    if app is None or (store := app._resources.store) is None:
+    store = None if app is None else app._resources.store
+    if store is None:
         return CommandResult([], [])
 
     async def find() -> History | None:

@@ -146,10 +146,12 @@ def run(arguments: list[str], command: Any = None, name: str = "landed") -> int:
         arguments = ["version"]
     PROGRAM.set(name)
     try:
-        left = (command or app).main(args=arguments, prog_name=name, standalone_mode=False)
-        return left if isinstance(left, int) else 0
-    except SystemExit as left:
-        return left.code if isinstance(left.code, int) else int(left.code is not None)
+        result = (command or app).main(args=arguments, prog_name=name, standalone_mode=False)
+        return result if isinstance(result, int) else 0
+    except SystemExit as error:
+        if isinstance(error.code, int):
+            return error.code
+        return 0 if error.code is None else EXIT_FAILED
     except _USAGE_ERROR as error:
         # The message quotes unexpected arguments, which may be URLs with passwords.
         error.message = _mask_secrets(error.message, arguments)

@@ -52,7 +52,8 @@ def _catch_up(
     from landed.ops import audit
 
     config = sources_of(db.registry).get(source)
-    if config is None or not isinstance(provider := config.authentication, Provider):
+    provider = None if config is None else config.authentication
+    if config is None or not isinstance(provider, Provider):
         raise ConfigurationError(f"The application has no webhook source {source}.")
     events = provider.create_event_list()
     events.load(ENVIRON)
@@ -85,7 +86,8 @@ def _catch_up(
     summary = ", ".join(f"{count:,} {name}" for name, count in counts.items())
     lines.insert(0, f"Events since {when(since_us)}: {summary}.")
     lines += ["Events of connected accounts are not in the list. Have Stripe resend those."]
-    lines += ["Nothing was stored."] * is_dry_run
+    if is_dry_run:
+        lines.append("Nothing was stored.")
     document = {"since_us": since_us, "is_dry_run": is_dry_run, "is_complete": is_complete}
     return CommandResult(document | counts, lines, is_success=is_complete)
 

@@ -86,7 +86,8 @@ def count_connections(db: OpenedDatabase) -> ConnectionBudget:
     engine = engine_of(resources.keys.sessions)
     application = None if engine is None else pool_limit(sync_engine_of(engine))
     allowance = allowance_of(db.engine)
-    web = worker = None if allowance is None else allowance.limit
+    web = None if allowance is None else allowance.limit
+    worker = web
     if worker is not None and resources.settings.worker_engine is not None:
         worker += 1  # LISTEN is outside the pool
     elif worker is not None:

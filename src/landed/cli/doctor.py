@@ -106,7 +106,8 @@ def _doctor(
         "unknown_requests": requests,
     }
     lines = [f"application {db.context.name}, schema {schema}"]
-    lines += [] if connections is None else connections.describe()
+    if connections is not None:
+        lines += connections.describe()
     lines += [f"broken {item.rule}: {item.detail}: {item.subject}" for item in violations]
     lines += [f"setting: {text}" for text in settings]
     lines += [f"tasks are waiting for {name}, which is not registered" for name in stranded]
@@ -114,7 +115,9 @@ def _doctor(
     if not (violations or stranded or deploy or settings):
         lines.append("every invariant holds")
     if total:
-        lines.append(f"{total} open incident{'s' * (total > 1)}: landed incidents list")
+        lines.append(
+            f"{total} open {'incidents' if total > 1 else 'incident'}: landed incidents list"
+        )
     if requests:
         lines.append(f"requests with an unknown outcome: {requests}; see landed incidents list")
     is_sound = not (violations or stranded or deploy or settings or total or requests)
@@ -265,11 +268,10 @@ def _explain(
     work = CommandResult([], []) if db is None else _explain_work(db, action, what, reveal=reveal)
     aggregate = explain_aggregate(app, db, action, what, reveal=reveal)
     if not work.document and not aggregate.document:
+        hint = " An aggregate needs --app." if app is None else ""
         raise ActionRejectedError(
             f"Nothing matches {what}. Pass a subject such as order/77, a provider's event "
-            "id, or an id. Finished work is deleted after the retention period."
-            + " An aggregate needs --app."
-            * (app is None)
+            f"id, or an id. Finished work is deleted after the retention period.{hint}"
         )
     is_success = aggregate.is_success or bool(work.document)
     return CommandResult(
@@ -318,5 +320,6 @@ def _format_timeline(timeline: dict[str, Any]) -> list[str]:
         ("can be resolved by", timeline["resolvable_by"]),
         ("related", [f"{kind} {id}" for kind, id in timeline["related"]]),
     ):
-        output += [f"  {title}: {'; '.join(items)}"] if items else []
+        if items:
+            output.append(f"  {title}: {'; '.join(items)}")
     return output

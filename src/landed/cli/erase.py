@@ -97,12 +97,14 @@ def _erase(
     from landed.db.database import Database
     from landed.db.engines import overwrite_erased
 
-    if not (what := what.strip()) and (caller is None or is_aggregate):
+    what = what.strip()
+    if not what and (caller is None or is_aggregate):
         raise ConfigurationError(
             "No subject was specified. Pass one such as order/77, or pass only --caller."
         )
     may_have_keys = app is not None and app._resources.has_database
-    if db is None and not (is_aggregate if caller is None else may_have_keys):
+    works_without_tables = is_aggregate if caller is None else may_have_keys
+    if db is None and not works_without_tables:
         raise ConfigurationError(
             "No database was specified. Pass --database URL or --app MODULE:APP."
             if app is None
@@ -112,7 +114,8 @@ def _erase(
     remarks: list[str] = []
     lines: list[str] = []
     if is_aggregate:  # first, because its last events are copied to the database for their handlers
-        if app is None or (store := app._resources.store) is None:
+        store = None if app is None else app._resources.store
+        if store is None:
             raise ConfigurationError(
                 "--aggregate needs an application that has a Store. Pass --app MODULE:APP."
             )
@@ -149,9 +152,7 @@ def _erase(
             "are not searched. It may also have been erased or deleted already"
         )
         return CommandResult(counts, [nothing, *remarks], is_success=False)
-    summary = ", ".join(
-        f"{counts[name]:,} {word}{'s' * (counts[name] != 1)}" for name, word in _NOUNS.items()
-    )
+    summary = ", ".join(_format_count(counts[name], noun) for name, noun in _NOUNS.items())
     remarks.append(
         _NOT_REACHED if is_aggregate else f"{_NOT_REACHED}. For an aggregate, pass --aggregate"
     )
@@ -169,6 +170,10 @@ def _erase(
 
 
 erase = with_options(_erase, why="erasure request")
+
+
+def _format_count(count: int, noun: str) -> str:
+    return f"1 {noun}" if count == 1 else f"{count:,} {noun}s"
 
 
 def _erase_in_database(
@@ -190,15 +195,11 @@ def _erase_in_database(
 
     matches = db.read_sync(lambda tx: find_matches(tx, what, tenant))
     newest = sorted(matches.ids, reverse=True)[:PREVIEW_ROWS_MAX]
-    lines += [
-        f"  {timeline.kind} {timeline.id} about {timeline.subject}{' (unfinished)' * (timeline.id in matches.needed)}"
-        for timeline in db.read_sync(lambda tx: load_timelines(tx, newest)).values()
-    ]
-    lines += (
-        [f"  and {len(matches.ids) - PREVIEW_ROWS_MAX:,} more"]
-        if len(matches.ids) > PREVIEW_ROWS_MAX
-        else []
-    )
+    for timeline in db.read_sync(lambda tx: load_timelines(tx, newest)).values():
+        note = " (unfinished)" if timeline.id in matches.needed else ""
+        lines.append(f"  {timeline.kind} {timeline.id} about {timeline.subject}{note}")
+    if len(matches.ids) > PREVIEW_ROWS_MAX:
+        lines.append(f"  and {len(matches.ids) - PREVIEW_ROWS_MAX:,} more")
     counts: dict[str, Any] = {
         name: len(getattr(matches, name)) for name in ("receipts", "effects", "messages", "needed")
     }

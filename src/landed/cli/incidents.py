@@ -98,7 +98,8 @@ def list_(
             lambda tx: _incident_list(db, tx.conn, devices).document(name, "", after)
         )
     total = document["total"]
-    lines = [f"{total or 'No'} open incident{'s' * (total != 1)}"]
+    noun = "incident" if total == 1 else "incidents"
+    lines = [f"{total or 'No'} open {noun}"]
     lines += _format_all(document["incidents"])
     if document["next"]:
         lines.append(_format_next_page(f"--after {document['next']}"))
@@ -146,9 +147,8 @@ def show(
         def read(tx: AppConnection, id: str = incident["id"], db: OpenedDatabase = db) -> Any:
             ids = subjects_of(tx.conn, id) if id == subject else subjects_named(tx.conn, subject)
             timelines = load_timelines(tx, ids).values()
-            return _incident_list(db, tx.conn, devices).items(id)["items"], {
-                timeline.id: timeline.kind for timeline in timelines
-            }
+            items = _incident_list(db, tx.conn, devices).items(id)["items"]
+            return items, {timeline.id: timeline.kind for timeline in timelines}
 
         incident["items"], kinds = db.read_sync(read)
         for item in incident["items"]:
@@ -156,12 +156,11 @@ def show(
             lines.append("  ".join(("", item["subject"], item["id"], *map(": ".join, details))))
         db.act(audit.audit_timelines, action, kinds)
         if reveal:
-            incident["payloads"] = [
-                payload.decode(errors="replace")
-                for id, kind in kinds.items()
-                if kind in audit.KINDS
-                for payload in db.act(audit.reveal, action, kind, id)
-            ]
+            incident["payloads"] = []
+            for id, kind in kinds.items():
+                if kind in audit.KINDS:
+                    payloads = db.act(audit.reveal, action, kind, id)
+                    incident["payloads"] += [data.decode(errors="replace") for data in payloads]
             lines += [f"  payload: {payload}" for payload in incident["payloads"]]
     return CommandResult(
         matches, lines or [f"{subject} has no open incident"], is_success=not matches
@@ -242,26 +241,31 @@ def resolve(
             "--first applies only to `retry`. Remove the option, or run `landed incidents "
             "resolve ID retry --first`."
         )
-    if (db is None or resolution is Resolution.LOOKUP) and (
-        approver or no_approver or expect_count
-    ):
+    has_decision_options = approver or no_approver or expect_count
+    if has_decision_options and (db is None or resolution is Resolution.LOOKUP):
         raise ConfigurationError(
             "--approver, --no-approver and --expect-count do not apply to this resolution. "
             "Remove them."
         )
     if db is not None and resolution is Resolution.LOOKUP:
         return _look_up(db, action, subject)
-    arguments = f"{resolution}{' --retry' * retry}{' --first' * first}"
+    arguments = str(resolution)
+    if retry:
+        arguments += " --retry"
+    if first:
+        arguments += " --first"
     key = str(action.action_id)
-    if db is not None and (
-        earlier := db.read_sync(lambda tx: find_decision(tx.conn, action.actor, key))
-    ):
-        if _arguments_for(earlier[0]) != arguments:
+    earlier = None
+    if db is not None:
+        earlier = db.read_sync(lambda tx: find_decision(tx.conn, action.actor, key))
+    if earlier is not None:
+        earlier_action, earlier_incident = earlier
+        if _arguments_for(earlier_action) != arguments:
             raise ConfigurationError(
                 "This --action-id was used for another resolution. Pass a new id, or omit the "
                 "option."
             )
-        return _format_resolution(earlier[1], is_repeat=True)
+        return _format_resolution(earlier_incident, is_repeat=True)
     incident = _require_one(_find_incidents(db, devices, subject), subject)
     available = {
         _arguments_for(option["action"]): option["action"] for option in incident["actions"]
@@ -451,11 +455,11 @@ def _format_all(matches: list[Json]) -> list[str]:
     is not unique.
     """
     names = [incident["name"] for incident in matches]
-    unique = [
-        incident if names.count(incident["name"]) == 1 else {**incident, "name": incident["id"]}
-        for incident in matches
-    ]
-    return [line for incident in unique for line in _format_incident(incident)]
+    lines = []
+    for incident in matches:
+        is_unique = names.count(incident["name"]) == 1
+        lines += _format_incident(incident if is_unique else {**incident, "name": incident["id"]})
+    return lines
 
 
 def _format_incident(incident: Json) -> list[str]:
@@ -471,14 +475,16 @@ def _format_incident(incident: Json) -> list[str]:
         lines.append(f"  {incident['error']['text']}" + (f"  ({where})" if where else ""))
         lines += [f"    {line}" for line in incident["error"].get("traceback", "").splitlines()]
     lines += [f"  {name}: {value}" for name, value in incident["details"]]
-    lines += [f"  {incident['note']['text']}"] if incident["note"] else []
+    if incident["note"]:
+        lines.append(f"  {incident['note']['text']}")
     if progress := incident.get("progress"):
         lines.append(f"  Retrying: {progress['done']} of {progress['of']} are done")
     lines += [
         f"  {option['confirmation']}" for option in incident["actions"] if "confirmation" in option
     ]
-    target = "".join(incident["command"].partition(" --queue ")[1:]) + TARGET.get()
-    name = incident["name" if incident["name"].isprintable() else "id"]
+    _, queue_option, queue_path = incident["command"].partition(" --queue ")
+    target = queue_option + queue_path + TARGET.get()
+    name = incident["name"] if incident["name"].isprintable() else incident["id"]
     commands = [
         (resolve_command(name, option, PROGRAM.get()) + target, option["label"])
         for option in incident["actions"]

@@ -107,20 +107,20 @@ def _build_script(
         raise ConfigurationError(
             f"--from {start} is above this release's schema version, {CORE.newest}. Upgrade Landed."
         )
-    groups = [group] if group else list(Group) if has_log else [Group.APPLICATION]
+    if group:
+        groups = [group]
+    elif has_log:
+        groups = list(Group)
+    else:
+        groups = [Group.APPLICATION]
     versions = range(start + 1, CORE.newest + 1)
-    statements = [
-        sql
-        for table_group in groups
-        for number in versions
-        for sql in scripts.read_changes(dialect, table_group, number)
-    ]
+    statements = []
+    for table_group in groups:
+        for number in versions:
+            statements += scripts.read_changes(dialect, table_group, number)
     if role is not None:
-        statements += [
-            sql
-            for table_group in groups
-            for sql in scripts.read_grants(dialect, table_group, CORE.newest, role)
-        ]
+        for table_group in groups:
+            statements += scripts.read_grants(dialect, table_group, CORE.newest, role)
     title = f"-- Landed {__version__}: schema version {start} to {CORE.newest}, for {dialect}.\n\n"
     return title + scripts.SEPARATOR.join(["BEGIN", *statements, "COMMIT;"])
 
@@ -205,6 +205,9 @@ def _report(before: int, *, is_check: bool, as_json: bool) -> None:
 
 def _log_url(database: str | None, app: Landed | None) -> str | None:
     """Return the URL of the event log if it is on PostgreSQL, or else ``None``."""
-    store = None if app is None else app._resources.store
-    url = database if app is None else None if store is None else store.resolve_url()
+    if app is None:
+        url = database
+    else:
+        store = app._resources.store
+        url = None if store is None else store.resolve_url()
     return url if url is not None and url.startswith("postgres") else None

@@ -131,18 +131,23 @@ def with_options(
     def run(*, as_json: bool, **arguments: Any) -> None:
         with ExitStack() as stack:
             if has_action:
-                arguments["action"] = action_of(*map(arguments.pop, ("by", "why", "action_id")))
+                arguments["action"] = action_of(
+                    arguments.pop("by"), arguments.pop("why"), arguments.pop("action_id")
+                )
             if has_database:
                 url = arguments.pop("database")
                 app = arguments.pop("app")
-                place = target_of(url, app)
-                stack.callback(TARGET.reset, TARGET.set(_format_target(url, app)))
-                is_named = any(place) or not is_optional
-                if has_app and place[1] is not None:
-                    arguments["app"], arguments["db"] = _open_app(stack, place[1])
+                target_url, target_app = target_of(url, app)
+                token = TARGET.set(_format_target(url, app))
+                stack.callback(TARGET.reset, token)
+                if has_app and target_app is not None:
+                    arguments["app"], arguments["db"] = _open_app(stack, target_app)
                 else:
-                    arguments["db"] = stack.enter_context(opened(*place)) if is_named else None
-                    arguments |= {"app": None} if has_app else {}
+                    arguments["db"] = None
+                    if target_url or target_app or not is_optional:
+                        arguments["db"] = stack.enter_context(opened(target_url, target_app))
+                    if has_app:
+                        arguments["app"] = None
             result = function(**arguments)
         if as_json:
             echo(json.dumps(result.document, default=plain, ensure_ascii=False))
@@ -175,7 +180,7 @@ def with_options(
 
 
 def _open_app(stack: ExitStack, target: str) -> tuple[Landed, OpenedDatabase | None]:
-    """Load an application, and open its database. Return none if it has only aggregates or keys."""
+    """Load an application and open its database, which is ``None`` if it has only aggregates or keys."""
     from landed.cli.options import load_app
 
     app = load_app(target)

@@ -178,7 +178,8 @@ def _build_approval(
 def _check_source(db: OpenedDatabase, source: str) -> None:
     from landed.inbox.registry import sources_of
 
-    if source not in (sources := sources_of(db.registry)):
+    sources = sources_of(db.registry)
+    if source not in sources:
         raise ConfigurationError(
             f"The application has no source {source}. Its sources are: {', '.join(sources) or 'none'}."
         )

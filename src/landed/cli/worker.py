@@ -130,9 +130,8 @@ def worker(
         raise ConfigurationError(
             f"{app.name} has no database, so a worker has nothing to do. Commands need no worker."
         )
-    if (
-        not app._resources.has_runtime
-    ):  # not an error, because a worker also expires stored responses
+    # This is not an error, because a worker also expires stored responses.
+    if not app._resources.has_runtime:
         typer.echo(
             f"landed worker: {app.name} has no handlers, jobs, effects or outboxes. If you defined "
             "some, name a module that imports them, such as the one with your web application.",
@@ -168,7 +167,8 @@ def _find_web_app(target: str, app: Landed) -> Any:
         return None
     from landed.frameworks.fastapi.routes import find_outermost
 
-    if len(web_apps := find_outermost(app._resources.web_apps)) > 1:
+    web_apps = find_outermost(app._resources.web_apps)
+    if len(web_apps) > 1:
         raise ConfigurationError(
             f"{app.name} is installed on {len(web_apps)} applications, so it is unclear whose startup to run. "
             "Name one of them, such as shop:app, or pass --no-lifespan."

@@ -181,7 +181,7 @@ def _chart(db: AppConnection, activity: Activity, filter: Filter, period: str) -
     steps: dict[int, Counter[str]] = {
         start: Counter() for start in range(end_us - length_s * _US, end_us, step_us)
     }
-    kind = {"event": "handler"}.get(filter.kind or "", filter.kind)
+    kind = "handler" if filter.kind == "event" else filter.kind
     stored_names = [
         function.name
         for function in activity.functions

@@ -63,5 +63,6 @@ def _format_history(history: History) -> Json:
 
 
 def _shorten(payload: str | None) -> str | None:
-    is_long = payload is not None and len(payload) > _PAYLOAD_CHARS_SHOWN
-    return f"{payload[:_PAYLOAD_CHARS_SHOWN]}…" if payload and is_long else payload
+    if payload is None or len(payload) <= _PAYLOAD_CHARS_SHOWN:
+        return payload
+    return f"{payload[:_PAYLOAD_CHARS_SHOWN]}…"

@@ -108,8 +108,9 @@ class Live:
             events = await self._events.read() if self._events else []
             changes = [("incident", incident) for incident in _find_changes(self._open, entries)]
             changes += [("event", event) for event in _find_changes(self._known_events, events)]
-            for kind, document in changes if poll_number else ():
-                yield f"event: {kind}\ndata: {json.dumps(document)}\n\n"
+            if poll_number > 0:
+                for kind, document in changes:
+                    yield f"event: {kind}\ndata: {json.dumps(document)}\n\n"
             yield ": still here\n\n"
             for _ in range(int(pause_s / _TICK_S)):
                 if is_server_stopping():
@@ -120,12 +121,14 @@ class Live:
         """Return the open incidents, plus those closed since the dashboard last refreshed."""
         entries, _ = incident_list.page()
         open_ids = {entry["id"] for entry in entries}
-        closed = [self._open.pop(id) for id in list(self._open) if id not in open_ids]
-        return entries + [
-            incident_list.one_or_resolved(incident["id"], after_us=_since_us(incident))
-            or {**incident, "version": incident_list.now_us, "ended": _CLOSED_ELSEWHERE}
-            for incident in closed
-        ]
+        closed_ids = [id for id in self._open if id not in open_ids]
+        closed = [self._open.pop(id) for id in closed_ids]
+        for incident in closed:
+            entry = incident_list.one_or_resolved(incident["id"], after_us=_since_us(incident))
+            if not entry:
+                entry = {**incident, "version": incident_list.now_us, "ended": _CLOSED_ELSEWHERE}
+            entries.append(entry)
+        return entries
 
 
 def _since_us(entry: Json) -> int:
@@ -133,7 +136,7 @@ def _since_us(entry: Json) -> int:
 
 
 def _find_changes(known: dict[str, Json], current: list[Json]) -> list[Json]:
-    """Return the items in ``found`` that are new or changed since the dashboard's last poll.
+    """Return the items in ``current`` that are new or changed since the dashboard's last poll.
 
     ``known`` holds the previous items by id, and is updated in place.
     """
@@ -231,13 +234,14 @@ class Dashboard:
         scope = with_full_path(scope)
         path = scope["path"].removeprefix(scope.get("root_path", "")).strip("/")
         if path in self._intake.sources and self._only != "dashboard":
-            await (await self._receiver())(scope, receive, send)
+            receiver = await self._receiver()
+            await receiver(scope, receive, send)
         elif is_monitoring(path, self._only):
-            await (await self._monitor(Request(scope), path))(scope, receive, send)
+            response = await self._monitor(Request(scope), path)
+            await response(scope, receive, send)
         elif self._only == "webhooks":
-            await PlainTextResponse("There is no webhook source at this path.", 404)(
-                scope, receive, send
-            )
+            response = PlainTextResponse("There is no webhook source at this path.", 404)
+            await response(scope, receive, send)
         else:
             try:
                 response = await self._handle_dashboard_request(Request(scope, receive), path)
@@ -283,7 +287,9 @@ class Dashboard:
             return _file_response(path.removeprefix("static/"))
         # An address proves nothing: behind a local proxy or a tunnel, every request is local.
         is_dev = self._runtime.is_dev
-        token = is_dev and (request.query_params.get("token") or request.cookies.get(_DEV_COOKIE))
+        token = None
+        if is_dev:
+            token = request.query_params.get("token") or request.cookies.get(_DEV_COOKIE)
         if token and secrets.compare_digest(token.encode(), dev_token().encode()):
             response = await self._serve(request, path, "you")
             response.set_cookie(_DEV_COOKIE, token, httponly=True)
@@ -392,7 +398,8 @@ class Dashboard:
                     status, result = await self._resolve(id, resolution)
                 case ["api", "activity"]:
                     act = partial(activity.act, self._runtime, body, actor=actor, key=key)
-                    status, result = 200, await self._runtime.run_off_loop(act)
+                    result = await self._runtime.run_off_loop(act)
+                    status = 200
                     self._runtime.notify()
                 case ["api", "pauses"]:
                     change = partial(
@@ -402,7 +409,8 @@ class Dashboard:
                     self._runtime.notify()
                 case ["api", "activity", id, "payload"]:
                     reveal = partial(activity.reveal, self._runtime, UUID(id), body, actor=actor)
-                    status, result = 200, await self._runtime.run_off_loop(reveal)
+                    result = await self._runtime.run_off_loop(reveal)
+                    status = 200
                 case ["api", "aggregates", "payload"]:
                     status, result = await aggregates.reveal(self._runtime, body, actor=actor)
                 case ["api", "handled", id]:
@@ -416,7 +424,8 @@ class Dashboard:
                     status = 404
                     result = {"title": "There is no such action."}
         except PayloadUnreadableError as e:
-            status, result = 409, {"title": str(e)}
+            status = 409
+            result = {"title": str(e)}
         except (ValueError, KeyError, TypeError, AttributeError, OverflowError, RecursionError):
             status = 400
             result = {"title": "The request body is invalid."}
@@ -446,7 +455,7 @@ class Dashboard:
     async def _replay(self, id: UUID, actor: str, reason: str, key: str) -> tuple[int, Json]:
         """Run a stored event's handlers again. Return the HTTP status and JSON body.
 
-        If the reason ``why`` is empty, this is a dry run whose changes are rolled back.
+        If ``reason`` is empty, this is a dry run whose changes are rolled back.
         """
         if 0 < len(reason) < WHY_CHARS_MIN:
             return 422, {"title": REASON_MISSING}
@@ -471,7 +480,7 @@ class Dashboard:
     ) -> None:
         """Record in the audit log that ``actor`` viewed the history of events, jobs or effects.
 
-        ``at`` is a query that returns their ids. Nothing is recorded unless payload encryption is
+        ``find_ids`` is a query that returns their ids. Nothing is recorded unless payload encryption is
         enabled.
         """
         if get_encryption_keys().newest is None:
@@ -488,9 +497,8 @@ class Dashboard:
         await runtime.background_database.transact(record_access)
 
     async def _read(self, work: Callable[[IncidentList], R]) -> R:
-        await unknown_requests.sweep(
-            self._runtime.background_database
-        )  # the application may have no worker
+        # The application may have no worker that would do this.
+        await unknown_requests.sweep(self._runtime.background_database)
         return await self._runtime.background_database.read(
             lambda db: work(IncidentList(db, self._devices))
         )

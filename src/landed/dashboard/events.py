@@ -117,8 +117,12 @@ class Events:
         """
         original = await self._load_event(options.get("id"))
         payload = options.get("payload") or {}
-        type = original.type if original else options.get("type") or str(payload.get("type", ""))
-        name = original.source if original else options.get("source") or self._source_of(type)
+        if original:
+            type = original.type
+            name = original.source
+        else:
+            type = options.get("type") or str(payload.get("type", ""))
+            name = options.get("source") or self._source_of(type)
         source = self._intake.sources.get(name)
         if source is None:
             available = ", ".join(self._intake.sources) or "none"
@@ -136,11 +140,9 @@ class Events:
             headers, body = source.provider.sign(type, options["data"], id)
         else:
             is_same = original is not None and not options.get("fresh", True)
-            original_body = (
-                if_readable(original.body)
-                if is_same and _decode_body(source, original.body) == payload
-                else None
-            )
+            original_body = None
+            if is_same and _decode_body(source, original.body) == payload:
+                original_body = if_readable(original.body)
             headers, body = source.provider.sign_document(
                 type, payload, original.event_id if is_same else id, body=original_body
             )
@@ -196,7 +198,8 @@ class Events:
 
         Return ``None`` if not found.
         """
-        if not isinstance(id, str) or (receipt_id := _parse_uuid(id)) is None:
+        receipt_id = _parse_uuid(id) if isinstance(id, str) else None
+        if receipt_id is None:
             return None
         query = select(receipts)
         return await self._runtime.background_database.read(
@@ -205,10 +208,10 @@ class Events:
 
     def _source_of(self, type: str) -> str:
         sources = self._intake.sources
-        return next(
-            (name for name, source in sources.items() if type in source.types),
-            next(iter(sources), ""),
-        )
+        for name, source in sources.items():
+            if type in source.types:
+                return name
+        return next(iter(sources), "")
 
     def _format_event(self, row: Row[Any], progress: _EventState) -> Json:
         source = self._intake.sources.get(row.source)
@@ -287,7 +290,8 @@ def _add_effect_state(
     progress.about = progress.about or about
     if effect.state in TERMINAL:
         # Timelines hold no payloads. In development the result is useful, so it is added here.
-        if result := (if_readable(effect.result) or b"").decode(errors="replace")[:200]:
+        result = (if_readable(effect.result) or b"").decode(errors="replace")[:200]
+        if result:
             progress.lines.append(
                 TimelineEntry(effect.finished_at, "The effect returned a result", result)
             )

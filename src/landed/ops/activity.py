@@ -134,7 +134,8 @@ def _position_at_creation(id: UUID) -> ItemPosition:
 
 def _first_id(at_us: int) -> UUID:
     """Return the lowest id whose time is not before ``at_us``."""
-    return UUID(int=-(-at_us // 1_000) << 80)
+    at_ms = -(-at_us // 1_000)  # rounded up
+    return UUID(int=at_ms << 80)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -240,7 +241,8 @@ class Activity:
             )
             items = [item for item in matches if filter.has(item)]
             positions = [item.position for item in items]
-        return items[:PAGE_SIZE], positions[PAGE_SIZE - 1] if len(positions) > PAGE_SIZE else None
+        next_before = positions[PAGE_SIZE - 1] if len(positions) > PAGE_SIZE else None
+        return items[:PAGE_SIZE], next_before
 
     def latest_jobs(self, names: Collection[str]) -> dict[str | None, Item]:
         """Return the newest item of each of these jobs that has one, by name."""
@@ -339,7 +341,8 @@ class Activity:
         row = _alias(source.table)
         id = row.c[source.id.name]
         finished_at = row.c.get("finished_at")
-        is_unfinished = is_finished = filter.created_within(id)
+        is_unfinished = filter.created_within(id)
+        is_finished = is_unfinished
         if finished_at is not None:
             is_unfinished &= finished_at.is_(None)
             is_finished = and_(

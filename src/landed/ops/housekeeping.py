@@ -77,9 +77,8 @@ class Housekeeper(ConditionalLoop):
             await self._report_gauges()
             changed += await unknown_requests.sweep(self._worker_context.database)
         if self._is_due(self._erased_ms, self._worker_context.worker_settings.erase_every_s):
-            with (
-                excluding_from_round()
-            ):  # a sweep may be long, and each of its batches has a deadline
+            # A sweep may be long, and each of its batches has a deadline.
+            with excluding_from_round():
                 changed += await self._erase()
         return changed
 
@@ -106,10 +105,10 @@ class Housekeeper(ConditionalLoop):
     def _expire_effect(self, db: AppConnection, *, effect_id: UUID) -> bool:
         worker_context = self._worker_context
         effect = view(db.conn, effect_id)
-        contract = (
-            None if effect is None else bound_contract(db.conn, worker_context.registry, effect)
-        )
-        if effect is None or contract is None:
+        if effect is None:
+            return False
+        contract = bound_contract(db.conn, worker_context.registry, effect)
+        if contract is None:
             return False
         return state_changes.expire(
             db, effect, contract, now_us=db.now_us(), delays=delays_of(worker_context, effect)

@@ -52,16 +52,11 @@ def list_targets(conn: Connection, registry: Registry) -> list[tuple[PauseTarget
         scope for target in targets for scope in target.scopes
     }
     targets |= {PauseTarget(*parse_scope(scope), (scope,)) for scope in unregistered_scopes}
-    return [
-        (
-            target,
-            next(
-                (pauses_by_scope[scope] for scope in target.scopes if scope in pauses_by_scope),
-                None,
-            ),
-        )
-        for target in sorted(targets, key=lambda target: (KINDS.index(target.kind), target.name))
-    ]
+    entries = []
+    for target in sorted(targets, key=lambda target: (KINDS.index(target.kind), target.name)):
+        active = (pauses_by_scope[scope] for scope in target.scopes if scope in pauses_by_scope)
+        entries.append((target, next(active, None)))
+    return entries
 
 
 def pause(

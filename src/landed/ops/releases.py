@@ -65,7 +65,7 @@ class Declaration(Struct, frozen=True, omit_defaults=True):
     order: str = ""
     """The template of an effect's order key."""
     module: str = ""
-    """Tells a deleted declaration from one that a process has not imported."""
+    """Distinguishes a deleted declaration from one that a process has not imported."""
 
 
 Release = Mapping[str, Declaration]
@@ -89,7 +89,8 @@ def release_of(runtime: Runtime, registry: Registry) -> Release:
         definition.name: definition for definition in effects_of(registry).definitions.values()
     }
     for name, arguments in registry.arguments.items():
-        kind = "job" if (effect := definitions.get(name)) is None else "effect"
+        effect = definitions.get(name)
+        kind = "job" if effect is None else "effect"
         release[f"{kind} {name}"] = Declaration(
             role=kind if arguments.key else "",
             api="" if effect is None else effect.api_name,
@@ -103,7 +104,9 @@ def release_of(runtime: Runtime, registry: Registry) -> Release:
 
 def reject_unsafe_release(runtime: Runtime, db: AppConnection, registry: Registry) -> None:
     """Raise ``ConfigurationError`` if this release would repeat or strand work, except in development."""
-    if not runtime.is_dev and (problems := check_release(db.conn, runtime, registry)):
+    if runtime.is_dev:
+        return
+    if problems := check_release(db.conn, runtime, registry):
         raise ConfigurationError("\n".join(problems))
 
 
@@ -119,9 +122,8 @@ def record_release(runtime: Runtime, db: AppConnection, registry: Registry) -> N
     if runtime.is_dev:  # no other release runs at the same time
         subscriptions.remove(conn)
     previous = _read_previous_release(conn)
-    declarations = {name: old for name, old in previous.items() if _is_unimported(old.module)} | {
-        **release
-    }
+    declarations = {name: old for name, old in previous.items() if _is_unimported(old.module)}
+    declarations.update(release)
     if removed_names := sorted(previous.keys() - declarations.keys()):
         _LOG.warning("This release does not have %s.", ", ".join(removed_names))
     key_values.write(conn, _PREVIOUS, _encode(declarations))
@@ -194,7 +196,8 @@ def _check_removal(conn: Connection, name: str, added: Collection[str]) -> str |
     if kind in ("source", "outbox"):
         fix = f'keep the name "{stored_name}"'
     else:
-        fix = f'pass aliases=["{subscriptions.function_name(stored_name) if kind == "handler" else stored_name}"]'
+        alias = subscriptions.function_name(stored_name) if kind == "handler" else stored_name
+        fix = f'pass aliases=["{alias}"]'
     if added:
         return (
             f"The application no longer has {name}, and now has {', '.join(sorted(added))}. This "
@@ -256,7 +259,10 @@ def _check_change(
     if old.parameters != new.parameters:
         arguments = registry.arguments[name.partition(" ")[2]]
         for payload in conn.scalars(_select_unfinished(name).limit(_CHECKED_MAX)).all():
-            if (readable := if_readable(payload)) and (mismatch := arguments.mismatch(readable)):
+            readable = if_readable(payload)
+            if not readable:
+                continue
+            if mismatch := arguments.mismatch(readable):
                 return f"The waiting work of {name} would never run. {mismatch}."
     return None
 
@@ -354,11 +360,10 @@ def report_unclaimed(db: AppConnection, known: Collection[tuple[str, str]], *, l
     if not unknown:
         return 0
     # Otherwise each later webhook would hold up its object for the whole grace period.
-    stepped_aside = sum(
-        tasks.step_all_aside(db.conn, name)
-        for queue, name in unknown
-        if queue == HANDLE_QUEUE and incidents.is_unrunnable(db.conn, name)
-    )
+    stepped_aside = 0
+    for queue, name in unknown:
+        if queue == HANDLE_QUEUE and incidents.is_unrunnable(db.conn, name):
+            stepped_aside += tasks.step_all_aside(db.conn, name)
     overdue = db.conn.execute(
         select(task_rows.c.task_id, task_rows.c.function)
         .where(
@@ -371,9 +376,8 @@ def report_unclaimed(db: AppConnection, known: Collection[tuple[str, str]], *, l
             _is_overdue_and_unreported(db, UNREADABLE),
         )
         .limit(limit)
-        .with_for_update(
-            skip_locked=True
-        )  # or another worker could finish it before it is reported
+        # Without the lock, another worker could finish a task before it is reported.
+        .with_for_update(skip_locked=True)
     ).all()
     for task_id, name in overdue:
         error = (

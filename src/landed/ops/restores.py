@@ -41,7 +41,7 @@ _MARKABLE_STATES: Final = (
 
 
 class RestoreHistory(NamedTuple):
-    """The history of restores after an operator's statement."""
+    """The history of restores after an operator has confirmed or dismissed one."""
 
     restores: tuple[Restore, ...]
     sighting: Sighting

@@ -100,7 +100,8 @@ def subjects_of(conn: Connection, cause: str) -> list[UUID]:
     ``cause`` is the incident's id. The list is empty if the incident affects several items or none.
     """
     query = select(incidents.c.subject_id).where(IS_OPEN, belongs_to(cause)).distinct()
-    ids = [id for text in conn.execute(query.limit(2)).scalars() if (id := _parse_uuid(text))]
+    parsed_ids = map(_parse_uuid, conn.execute(query.limit(2)).scalars())
+    ids = [id for id in parsed_ids if id is not None]
     return ids if len(ids) == 1 else []
 
 
@@ -350,27 +351,20 @@ class _TimelineLoader:
         if digest not in self._contracts:
             self._contracts[digest] = records.load(self._conn, digest)
         causes = self._rows_for(effect_causes.c.effect_id, id)
-        lines = [
-            TimelineEntry(
-                row["requested_at"],
-                "The effect was enqueued",
-                f"{effect.function}, by {(row['function'] or 'the application').partition('/')[0]}"
-                # The id of the application's own transaction means nothing to an operator.
-                + f", {row['cause_kind']} {unscoped(row['cause_id'])}"
-                * (row["cause_kind"] != "local"),
-            )
-            for row in causes
-        ]
+        lines = []
+        for row in causes:
+            enqueued_by = (row["function"] or "the application").partition("/")[0]
+            detail = f"{effect.function}, by {enqueued_by}"
+            # The id of the application's own transaction means nothing to an operator.
+            if row["cause_kind"] != "local":
+                detail += f", {row['cause_kind']} {unscoped(row['cause_id'])}"
+            lines.append(TimelineEntry(row["requested_at"], "The effect was enqueued", detail))
         for row in self._rows_for(attempts.c.task_id, id):
             lines += _attempt_entries(row, get_display_name(effect.api))
-        lines += [
-            TimelineEntry(
-                row["checked_at"],
-                _CHECK_TEXT.get((row["method"], row["result"])) or _FINDING_TEXT[row["result"]],
-                row["evidence"] or (f"{row['repeats']} times" if row["repeats"] > 1 else ""),
-            )
-            for row in self._rows_for(reconciliations.c.effect_id, id)
-        ]
+        for row in self._rows_for(reconciliations.c.effect_id, id):
+            text = _CHECK_TEXT.get((row["method"], row["result"])) or _FINDING_TEXT[row["result"]]
+            repeats = f"{row['repeats']} times" if row["repeats"] > 1 else ""
+            lines.append(TimelineEntry(row["checked_at"], text, row["evidence"] or repeats))
         done_tasks = self._rows_for(all_tasks.c.cause_id, id)
         lines += [line for row in done_tasks for line in self._task_entries(row)]
         if effect.finished_at is not None:

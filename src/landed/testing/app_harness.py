@@ -128,11 +128,10 @@ class Harness:
         self._conn = conn
         start_s = SystemClock().wall_ms() / 1000 if now is None else now.timestamp()
         self._clock = _Clock(int(start_s * 1_000_000))
-        self._allowed_hosts = {
-            address
-            for host in allow_hosts
-            for address in (host, *(str(info[4][0]) for info in socket.getaddrinfo(host, None)))
-        }
+        self._allowed_hosts: set[str] = set()
+        for host in allow_hosts:
+            self._allowed_hosts.add(host)
+            self._allowed_hosts.update(str(info[4][0]) for info in socket.getaddrinfo(host, None))
         self._sent: list[tuple[str, str | None, Mapping[str, Any]]] = []
         self._sinks = {name: _RecordingSink() for name in self._landed._resources.topics}
         self._responses: dict[str, FakeResponse] = {}

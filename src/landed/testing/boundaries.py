@@ -104,14 +104,12 @@ class BoundaryError(AssertionError):
     """
 
     def __init__(self, boundary: Boundary | None, of: int, invariant: str, seen: str) -> None:
-        what = "without any crash" if boundary is None else str(boundary)
-        count = "" if boundary is None else f" (boundary {boundary.number} of {of})"
-        super().__init__(
-            f"a crash breaks this application\n  boundary:  {what}{count}\n"
-            f"  invariant: {invariant}\n  seen:      {seen}"
-            if boundary is not None
-            else f"this application is broken {what}\n  invariant: {invariant}\n  seen:      {seen}"
-        )
+        details = f"  invariant: {invariant}\n  seen:      {seen}"
+        if boundary is None:
+            super().__init__(f"this application is broken without any crash\n{details}")
+        else:
+            where = f"{boundary} (boundary {boundary.number} of {of})"
+            super().__init__(f"a crash breaks this application\n  boundary:  {where}\n{details}")
         self.boundary = boundary
         self.invariant = invariant
         self.seen = seen
@@ -286,7 +284,7 @@ async def _run_app(
     crashed = asyncio.ensure_future(run.crashed.wait())
     await asyncio.wait({running, crashed}, return_when="FIRST_COMPLETED")
     if run.has_crashed:
-        remaining_tasks = asyncio.all_tasks() - earlier_tasks | {running, crashed}
+        remaining_tasks = (asyncio.all_tasks() - earlier_tasks) | {running, crashed}
         for task in remaining_tasks:
             task.cancel()
         await asyncio.wait(remaining_tasks, timeout=_ENDS_WITHIN_S)
@@ -465,8 +463,9 @@ def _intercepting() -> Iterator[None]:
 
     def _on_statement(conn: Any, _cursor: object, statement: str, *_rest: object) -> None:
         run = _run_on(conn.dialect)
-        match = None if run is None else _WRITES.search(statement)
-        if run is not None and match is not None:
+        if run is None:
+            return
+        if match := _WRITES.search(statement):
             run.record_write(conn.connection.dbapi_connection, match.group(1))
 
     @contextmanager
@@ -488,9 +487,8 @@ def _intercepting() -> Iterator[None]:
     try:
         with (
             patch.object(DefaultDialect, "do_commit", _commit),
-            patch.object(
-                LoadedTask, "traced", _in_handler
-            ),  # surrounds sync and async handlers alike
+            # `traced` surrounds sync and async handlers alike.
+            patch.object(LoadedTask, "traced", _in_handler),
             watch_network(_check_network),
         ):
             yield
@@ -518,7 +516,9 @@ def _run_on(dialect: object) -> _AppRun | None:
 
     It is looked up by the current asyncio task, or else by the engine's SQLAlchemy ``dialect``.
     """
-    return None if is_time_passing.get() else _current_run.get() or _runs.get(id(dialect))
+    if is_time_passing.get():
+        return None
+    return _current_run.get() or _runs.get(id(dialect))
 
 
 def _application_line() -> str:

@@ -384,8 +384,9 @@ class _Handler(BaseHTTPRequestHandler):
             f"HTTP/1.1 {status_code} -",
             f"Content-Length: {len(body)}",
             "Connection: close",
-            *([f"Landed-Key-State: {state}"] if state else []),
         ]
+        if state:
+            lines.append(f"Landed-Key-State: {state}")
         return "\r\n".join(lines).encode() + b"\r\n\r\n" + body
 
     def _reset(self) -> None:

@@ -87,7 +87,8 @@ def find_matches(db: AppConnection, reference: str, tenant: str | None = None) -
     conn = db.conn
     matches = Matches()
     postponed = _find_postponed(db, reference)
-    # An unfinished event that matches by itself still has its names. The others were only a cause.
+    # An unfinished event that matches by itself still has its names, so the search finds it again.
+    # Any other postponed event matched only as the cause of an effect.
     origins = _existing_ids(conn, receipts.c.receipt_id, postponed)
     ids = (postponed - origins).union(
         subjects_named(conn, reference, limit=None, is_certain=True), _find_by_key(conn, reference)

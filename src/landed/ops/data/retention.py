@@ -192,25 +192,31 @@ class _Batch:
             query = query.where(at >= self.after[0], (at > self.after[0]) | (id > self.after[1]))
         rows = self.db.conn.execute(query.order_by(at, id).limit(BATCH)).all()
         if len(rows) == BATCH:
-            self.is_full, self.after = True, (rows[-1][0], rows[-1][1])
+            self.is_full = True
+            self.after = (rows[-1][0], rows[-1][1])
         return [row[1] for row in rows]
 
     def lock(
         self, ids: Sequence[Any], columns: Sequence[Column[Any]], *conditions: ColumnElement[bool]
     ) -> Sequence[Row[Any]]:
         """Lock and return the rows with these ids that meet the conditions and are not in use."""
-        conn, (id,) = self.db.conn, columns[0].table.primary_key
+        conn = self.db.conn
+        (id,) = columns[0].table.primary_key
         if ids and is_postgres(conn.dialect):
             # The conditions read other tables, so they are checked again once the locks are held.
             lock_query = (
                 select(id).where(id.in_(ids), *conditions).with_for_update(skip_locked=True)
             )
             ids = conn.scalars(lock_query).all()
-        return conn.execute(select(*columns).where(id.in_(ids), *conditions)).all() if ids else []
+        if not ids:
+            return []
+        return conn.execute(select(*columns).where(id.in_(ids), *conditions)).all()
 
     def delete(self, ids: Sequence[Any], *columns: Column[Any]) -> None:
         """Delete the rows that have one of the ids in one of the columns."""
-        for column in columns if ids else ():
+        if not ids:
+            return
+        for column in columns:
             self.db.conn.execute(delete(column.table).where(column.in_(ids)))
 
     def has_recent_incident(self, id: Column[UUID]) -> ColumnElement[bool]:
@@ -220,7 +226,7 @@ class _Batch:
 
 
 def _exists(*conditions: ColumnElement[bool]) -> ColumnElement[bool]:
-    """Return ``EXISTS``, which OFFSET keeps PostgreSQL from turning into a join with a table scan."""
+    """Return an ``EXISTS`` condition. Its ``OFFSET 0`` keeps PostgreSQL from planning a table scan."""
     return select(1).where(*conditions).offset(literal_column("0")).exists()
 
 
@@ -318,12 +324,11 @@ def _delete_incidents(batch: _Batch) -> int:
     for row in rows:
         with suppress(ValueError):  # the subject is a queue or a provider
             subjects.append(UUID(row.subject_id))
-    existing = {
-        str(subject)
-        for column in (receipts.c.receipt_id, effects.c.effect_id, tasks.all_tasks.c.task_id)
-        if subjects
-        for subject in batch.db.conn.scalars(select(column).where(column.in_(subjects)))
-    }
+    existing: set[str] = set()
+    if subjects:
+        for column in (receipts.c.receipt_id, effects.c.effect_id, tasks.all_tasks.c.task_id):
+            query = select(column).where(column.in_(subjects))
+            existing.update(map(str, batch.db.conn.scalars(query)))
     ids = [row.incident_id for row in rows if row.subject_id not in existing]
     batch.delete(ids, id)
     return len(ids)

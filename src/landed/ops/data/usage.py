@@ -37,7 +37,8 @@ def usage(conn: Connection) -> list[TableUsage]:
     schema = SCHEMA if is_postgres(conn.dialect) else "main"
     tables = []
     for table, size in _read_sizes(conn):
-        if table.startswith(PREFIX) and (policy := POLICIES.get(table.removeprefix(PREFIX))):
+        policy = POLICIES.get(table.removeprefix(PREFIX))
+        if table.startswith(PREFIX) and policy:
             rows = conn.scalar(text(f"SELECT count(*) FROM {schema}.{table}"))  # noqa: S608  # a name from POLICIES
             tables.append(TableUsage(table, rows, size, policy))
     return sorted(tables, key=lambda entry: (-(entry.bytes or 0), entry.table))

@@ -65,7 +65,8 @@ class SharedRead(Generic[T]):
         with self._lock:
             running = self._running.get(runtime)
             if running is None or running.result.done() or running.pid != os.getpid():
-                running = self._running[runtime] = _RunningRead(Future(), os.getpid())
+                running = _RunningRead(Future(), os.getpid())
+                self._running[runtime] = running
                 arguments = runtime, running.result
                 threading.Thread(
                     target=self._read, args=arguments, name="landed probe", daemon=True

@@ -128,7 +128,8 @@ class Backfill:
         try:
             yield
         except StorageError as e:
-            if (rejection := rejection_for(e)).status == _UNAVAILABLE:
+            rejection = rejection_for(e)
+            if rejection.status == _UNAVAILABLE:
                 raise
             self.count(line, [rejection])
 

@@ -65,10 +65,8 @@ class Replay:
         self._registry = registry
         self.selection = selection
         # UUIDv7 ids are ordered by time, so the primary key serves as a time index.
-        first, last = (
-            UUID(int=max(at_us, 0) // 1000 << 80)
-            for at_us in (selection.since_us, selection.until_us)
-        )
+        first = _first_id_at(selection.since_us)
+        last = _first_id_at(selection.until_us)
         id = receipts.c.receipt_id
         query = _select_replayable().where(receipts.c.source == source, id >= first, id < last)
         if selection.type is not None:
@@ -102,7 +100,14 @@ class Replay:
                 _enqueue(db, self._registry, receipt_id, handlers, origin)
             return result_of(event, handlers)
 
-        self.report.counts[await self._database.transact(work)] += 1
+        result = await self._database.transact(work)
+        self.report.counts[result] += 1
+
+
+def _first_id_at(at_us: int) -> UUID:
+    """Return the lowest UUIDv7 of the millisecond that contains ``at_us``."""
+    at_ms = max(at_us, 0) // 1000
+    return UUID(int=at_ms << 80)
 
 
 def received_at(receipt_id: UUID) -> datetime:
@@ -112,7 +117,7 @@ def received_at(receipt_id: UUID) -> datetime:
 
 
 def lock_event(conn: Connection, receipt_id: UUID) -> ReceiptRow | None:
-    """Return a stored event, which retention then cannot delete. ``None`` means that it has."""
+    """Lock an event against deletion by retention, and return it. Return ``None`` if it is gone."""
     query = select(receipts.c.receipt_id).where(receipts.c.receipt_id == receipt_id)
     conn.execute(query.with_for_update(key_share=True))
     return stored_rows(conn, [receipt_id]).get(receipt_id)
@@ -130,12 +135,18 @@ def choose_handlers(
     query = select(*all_tasks.c["function", "state"]).order_by(all_tasks.c.task_id)
     is_task_of_event = all_tasks.c.cause_id == event.receipt_id, all_tasks.c.kind != "message"
     states: dict[str, str] = dict(conn.execute(query.where(*is_task_of_event)).all())
-    return [
-        handler
-        for handler in registry.handlers_for(event.source, event.type, event.schema_version)
-        if only in (None, handler.name, display_name(handler.name), function_name(handler.name))
-        and next(filter(None, map(states.get, handler.names)), None) != "cancelled"
-    ]
+
+    def is_selected(handler: Handler) -> bool:
+        return only in (None, handler.name, display_name(handler.name), function_name(handler.name))
+
+    def is_discarded(handler: Handler) -> bool:
+        for name in handler.names:
+            if state := states.get(name):
+                return state == "cancelled"
+        return False
+
+    handlers = registry.handlers_for(event.source, event.type, event.schema_version)
+    return [handler for handler in handlers if is_selected(handler) and not is_discarded(handler)]
 
 
 def result_of(event: ReceiptRow | None, handlers: Sequence[Handler]) -> str:
@@ -232,9 +243,8 @@ def _enqueue(
                 f"tenant= and decode= options of {source}, and any service that they call."
             )
         arrivals = [(receipt_id, arrival)]
-        position = (take_positions(db, arrivals) | first_attempt_positions(db, arrivals)).get(
-            receipt_id
-        )
+        by_receipt = take_positions(db, arrivals) | first_attempt_positions(db, arrivals)
+        position = by_receipt.get(receipt_id)
         positions = {
             handler.name: position_for(handler.name, arrival, position) for handler in handlers
         }

@@ -63,9 +63,12 @@ def _incident_id(path: Path, blocked: BlockedEvent) -> str:
 
 def _to_incident(path: Path, blocked: BlockedEvent) -> DerivedIncident:
     later_count = blocked.queued - 1
-    waiting = {0: "No later events are waiting", 1: "One later event is waiting"}.get(
-        later_count, f"{later_count:,} later events of the same aggregate are waiting"
-    )
+    if later_count == 0:
+        waiting = "No later events are waiting"
+    elif later_count == 1:
+        waiting = "One later event is waiting"
+    else:
+        waiting = f"{later_count:,} later events of the same aggregate are waiting"
     info = SubjectInfo(
         "device",
         f"{path.stem}/{blocked.event.client_seq}",

@@ -520,16 +520,18 @@ def format_texts(kind: str, count: int, words: Mapping[str, Any]) -> dict[str, A
         if any(option.action.startswith(("mark-failed", "release-key")) for option in actions)
         else {}
     )
-    plural = " ".join(_PLURALS.get(word, word) for word in template.summary.split())
+    summary = template.summary
+    description = template.description
+    next_step_text = words.get("next", "")
+    if is_many:
+        plural = " ".join(_PLURALS.get(word, word) for word in summary.split())
+        summary = template.summary_many or plural
+        description = template.description_many or description
+        next_step_text = words.get("next_many", next_step_text)
     return {
         "kind": kind,
-        "summary": (template.summary_many or plural) if is_many else template.summary,
-        "description": (
-            template.description_many
-            if is_many and template.description_many
-            else template.description
-        ).format(**words)
-        + words.get("next_many" if is_many and "next_many" in words else "next", ""),
+        "summary": summary,
+        "description": description.format(**words) + next_step_text,
         "actions": [
             _format_action(option, words, is_many=is_many)
             | ({} if option.confirmation else approval)
@@ -643,9 +645,10 @@ class Subjects:
         }
         self._receipts = {row.receipt_id: row for row in _receipt_rows(conn, ids[RECEIPT])}
         attempt_rows = _attempt_rows(conn, ids[EFFECT])
-        self._errors = {
-            row.task_id: failure for row in attempt_rows if (failure := _describe_failure(row))
-        }
+        self._errors: dict[UUID, str] = {}
+        for attempt in attempt_rows:
+            if failure := _describe_failure(attempt):
+                self._errors[attempt.task_id] = failure
         self._attempts = {(row.task_id, row.attempt_no): row for row in attempt_rows}
         requests = [row["subject_id"] for row in rows if row["subject_kind"] == REQUEST]
         self._requests = unknown_requests.load(conn, requests)
@@ -710,9 +713,8 @@ class Subjects:
             kind = "unknown_after_restore"
         if kind == "function_error" and error is not None:
             error = {**error, "traceback": self._read_traceback(effect)}
-        if kind in ("absent", "not_executed", "rejected") and may_have_lost_retry(
-            effect, self._restores
-        ):
+        seems_unexecuted = kind in ("absent", "not_executed", "rejected")
+        if seems_unexecuted and may_have_lost_retry(effect, self._restores):
             kind = "lost_retry"
             words["next"] = " Retry treats the outcome as unknown, and sends only if that is safe."
         elif effect.is_held:
@@ -731,7 +733,8 @@ class Subjects:
         number = effect.first_unknown_attempt or effect.attempt_no
         if attempt := self._attempts.get((effect.effect_id, number)):
             at = datetime.fromtimestamp(attempt.started_at // 1_000_000, UTC)
-            rows += [("Request", attempt.request)] if attempt.request else []
+            if attempt.request:
+                rows.append(("Request", attempt.request))
             rows.append(("Attempt began", f"{at:%Y-%m-%d %H:%M:%S} UTC"))
         return [*rows, ("Idempotency key", str(effect.sent_key))]
 
@@ -773,7 +776,8 @@ class Subjects:
         detail = row.detail if row.detail != row.type else ""
         explanation = QUARANTINE_TEXT.get(incident["kind"], incident["description"])
         details = [("Type", row.type), *_event_id_rows(row)]
-        many = f"{row.type or 'deliveries'}{' events' if row.type else ''} from {get_display_name(row.source)}"
+        noun = f"{row.type} events" if row.type else "deliveries"
+        many = f"{noun} from {get_display_name(row.source)}"
         return SubjectInfo(
             kind, about, {"detail": explanation, "many": many}, _error_json(detail or None), details
         )
@@ -824,10 +828,11 @@ class Subjects:
             for name in differing_names
             if all(_MONEY.fullmatch(str(leaves[name])) for leaves in (first, second))
         ][:_DIFFERENCES_MAX]
+        if not shown_names:
+            return []
         return [
             (title, ", ".join(f"{name} {values[name]}" for name in shown_names))
             for title, values in (("First payload", first), ("Second payload", second))
-            if shown_names
         ]
 
 
@@ -945,7 +950,9 @@ def _describe_failure(attempt: Row[Any]) -> str | None:
 def describe_backlog(conn: Connection, scope: str) -> Sequence[tuple[str, str]]:
     """Return the amount of work that waits for a pause to end, as a display row."""
     count = pauses.count_waiting(conn, scope, limit=_WAITING_MAX)
-    return [("Waiting", f"{count:,}{'+' * (count == _WAITING_MAX)} task{'s' * (count != 1)}")]
+    more = "+" if count == _WAITING_MAX else ""
+    noun = "task" if count == 1 else "tasks"
+    return [("Waiting", f"{count:,}{more} {noun}")]
 
 
 def _task_rows(conn: Connection, ids: Sequence[UUID]) -> Sequence[Row[Any]]:
@@ -958,5 +965,6 @@ def _task_rows(conn: Connection, ids: Sequence[UUID]) -> Sequence[Row[Any]]:
 def _receipt_rows(conn: Connection, ids: Sequence[UUID]) -> Sequence[Row[Any]]:
     joined = receipts.outerjoin(quarantine, quarantine.c.receipt_id == receipts.c.receipt_id)
     columns = [column for column in receipts.c if column.name not in ("body", "headers")]
-    query = select(*[*columns, quarantine.c.detail]).select_from(joined)
+    columns.append(quarantine.c.detail)
+    query = select(*columns).select_from(joined)
     return conn.execute(query.where(receipts.c.receipt_id.in_(ids))).all() if ids else ()

@@ -276,9 +276,8 @@ class Decision(NamedTuple):
     def to_json(self) -> Json:
         """Return an operator's decision on an incident as JSON: who chose what, when and why."""
         document = {"at": moment(self.at), "by": self.by, "subject": self.about}
-        reason = (
-            "" if self.reason == PAST_TENSE[self.action] else self.reason
-        )  # no reason was required
+        # If no reason was required, the action's own phrase was stored in its place.
+        reason = "" if self.reason == PAST_TENSE[self.action] else self.reason
         return {**document, "resolution": past_tense(self.action, self.of), "reason": reason}
 
 
@@ -402,15 +401,16 @@ class IncidentList:
         formatted = self._format_groups(
             [incident for incident in shown if not isinstance(incident, DerivedIncident)]
         )
-        page = [
-            self._format_derived(incident)
-            if isinstance(incident, DerivedIncident)
-            else formatted[incident.cause]
-            for incident in shown
-            if isinstance(incident, DerivedIncident) or incident.cause in formatted
-        ]
-        is_more = len(entries) > limit
-        return page, f"{entries[limit - 1][0]}-{entries[limit - 1][1]}" if is_more else None
+        page = []
+        for incident in shown:
+            if isinstance(incident, DerivedIncident):
+                page.append(self._format_derived(incident))
+            elif incident.cause in formatted:
+                page.append(formatted[incident.cause])
+        if len(entries) <= limit:
+            return page, None
+        last_since, last_id, _ = entries[limit - 1]
+        return page, f"{last_since}-{last_id}"
 
     def one(self, id: str) -> Json | None:
         """Return an open incident by its id, or ``None`` if there is none."""
@@ -536,17 +536,20 @@ class IncidentList:
         unknown = [row for row in rows if _is_unknown(row["kind"])]
         item_incidents = {incident["id"]: incident for incident in self._format_items(unknown)}
         last = rows[ITEMS_SHOWN - 1] if len(rows) > ITEMS_SHOWN else None
-        return {
-            "items": [
+        items = []
+        for row in rows[:ITEMS_SHOWN]:
+            info = subjects.describe(row)
+            items.append(
                 {
-                    "subject": (info := subjects.describe(row)).about,
+                    "subject": info.about,
                     "tenant": info.tenant,
                     "id": row["subject_id"],
                     "at": moment(row["opened_at"]),
                     "incident": item_incidents.get(f"{ITEM}{row['incident_id']}"),
                 }
-                for row in rows[:ITEMS_SHOWN]
-            ],
+            )
+        return {
+            "items": items,
             "next": None if last is None else f"{last['opened_at']}-{last['subject_id']}",
             "timeline": None,
         }
@@ -638,10 +641,8 @@ class IncidentList:
                 more = f" and {size - len(names):,} more" if size > len(names) else ""
                 formatted["details"] = [["Affected", ", ".join(names) + more]]
             decision = decisions.get(row.cause)
-            if (
-                decision is not None and decision.at < row.since
-            ):  # about an earlier incident with this cause
-                decision = None
+            if decision is not None and decision.at < row.since:
+                decision = None  # it resolved an earlier incident with this cause
             entries[row.cause] = formatted | _progress(
                 decision, running=int(row.running), decided=int(row.decided), size=size
             )

@@ -153,9 +153,9 @@ def decide(
         )
     # A confirmed retry of an unknown outcome is the decision that it failed, and a new attempt.
     decision = replace(request, action="mark-failed") if "confirmation" in option else request
-    selected_rows = _select_rows(
-        _filter_allowed(db, _filter_by_subject(db.conn, rows, request.subject), request), decision
-    )
+    subject_rows = _filter_by_subject(db.conn, rows, request.subject)
+    allowed_rows = _filter_allowed(db, subject_rows, request)
+    selected_rows = _select_rows(allowed_rows, decision)
     if rows and not selected_rows:  # all subjects are already being retried
         raise ActionRejectedError(_conflict_message(incident_list, id, request))
     value = _parse_result(request, len({row["subject_id"] for row in selected_rows}))
@@ -199,11 +199,9 @@ def find_decision(conn: Connection, actor: str, key: str) -> tuple[str, Json] | 
     """
     query = select(audit_log.c.action, audit_log.c.after)
     row = conn.execute(query.where(audit_log.c.action_id == _action_id(actor, key))).first()
-    return (
-        None
-        if row is None or not row.after
-        else (row.action.removeprefix(VERB), json.loads(row.after)["entry"])
-    )
+    if row is None or not row.after:
+        return None
+    return row.action.removeprefix(VERB), json.loads(row.after)["entry"]
 
 
 def _action_id(actor: str, key: str) -> UUID:
@@ -228,11 +226,10 @@ def _check_approval(request: ResolutionRequest, *, is_needed: bool) -> None:
             "The outcome is unknown, so this decision cannot be verified. Either name a second "
             "approver (--approver NAME), or confirm that there is none (--no-approver)."
         )
-    elif request.approver is not None and request.approver.strip().casefold() in (
-        "",
-        request.actor.casefold(),
-    ):
-        raise ReasonMissingError("The approver must be someone other than you.")
+    elif request.approver is not None:
+        approver = request.approver.strip().casefold()
+        if approver in ("", request.actor.casefold()):
+            raise ReasonMissingError("The approver must be someone other than you.")
 
 
 def _parse_result(request: ResolutionRequest, subjects: int) -> bytes | None:
@@ -337,11 +334,9 @@ def _lock_rows(conn: Connection, id: str) -> Sequence[RowMapping]:
         .where(IS_OPEN, belongs_to(id))
         .order_by(incidents.c.opened_at, incidents.c.incident_id)
     )
-    return (
-        conn.execute(query.with_for_update() if is_postgres(conn.dialect) else query)
-        .mappings()
-        .all()
-    )
+    if is_postgres(conn.dialect):
+        query = query.with_for_update()
+    return conn.execute(query).mappings().all()
 
 
 def _select_rows(rows: Sequence[RowMapping], request: ResolutionRequest) -> Sequence[RowMapping]:
@@ -442,13 +437,16 @@ class _Resolver:
             pauses.resume(self._db, self._item_action(id), Registry(), *parse_scope(id))
         else:
             ids = [UUID(row["subject_id"]) for row in rows]
-            {
+            resolvers = {
                 "task": self._resolve_tasks,
                 "effect": self._resolve_effects,
                 "receipt": self._resolve_events,
-            }[rows[0]["subject_kind"]](ids, verb)
+            }
+            resolve = resolvers[rows[0]["subject_kind"]]
+            resolve(ids, verb)
             if verb == "mark-failed":
-                # Not the same incident, whose other effects would have no buttons until these have run.
+                # They move to a new incident. Otherwise the other effects of this one would have no
+                # buttons until these have run.
                 regroup(self._db.conn, ids, cause_digest(verb, rows[0]["cause"]))
 
     def _close(self, subject_ids: Sequence[str | UUID]) -> None:
@@ -457,7 +455,8 @@ class _Resolver:
     def _resolve_tasks(self, ids: Sequence[UUID], verb: str) -> None:
         # A task that is still being retried may run until its timeout, and then needs its incident's
         # row, which is locked here. It stays in the incident.
-        if not (ids := tasks.lock_idle(self._db.conn, ids)):
+        ids = tasks.lock_idle(self._db.conn, ids)
+        if not ids:
             raise ActionRejectedError("It is running. Try again when this attempt has ended.")
         if verb == "discard":
             why = f"Discarded by {self._action.actor}: {self._action.reason}"

@@ -72,14 +72,15 @@ def load(
 ) -> dict[str, Row[Any]]:
     """Return the rows of those keys that are still unresolved, by id."""
     query = select(*_COLUMNS).where(is_unresolved(conn)).order_by(keys.c.key_digest)
-    query = query.with_for_update() if is_locking else query
+    if is_locking:
+        query = query.with_for_update()
     digests = sorted(map(bytes.fromhex, ids))
-    pages = (digests[start : start + _BATCH] for start in range(0, len(digests), _BATCH))
-    return {
-        row.key_digest.hex(): row
-        for page in pages
-        for row in conn.execute(query.where(keys.c.key_digest.in_(page)))
-    }
+    rows = {}
+    for start in range(0, len(digests), _BATCH):
+        page = digests[start : start + _BATCH]
+        for row in conn.execute(query.where(keys.c.key_digest.in_(page))):
+            rows[row.key_digest.hex()] = row
+    return rows
 
 
 def count(conn: Connection) -> int:
