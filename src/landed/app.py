@@ -36,7 +36,7 @@ from landed.effects.declaration import EffectOptions
 from landed.effects.effect import Effect
 from landed.frameworks.views import create_once, find_attempt, find_key
 from landed.idempotency import records as key_records
-from landed.idempotency import run as running
+from landed.idempotency import run
 from landed.idempotency.keys import Key
 from landed.idempotency.once import Caller
 from landed.idempotency.records import KeyStatus
@@ -459,7 +459,7 @@ class Landed:
                 or the database is busy (503). It does not say that the operation failed.
             ConfigurationError: The function commits, or its result cannot be stored. Nothing is saved.
         """
-        return await running.run(self._resources.keys, function, key, args, kwargs)
+        return await run.run(self._resources.keys, function, key, args, kwargs)
 
     @overload
     def run_sync(
@@ -480,7 +480,7 @@ class Landed:
 
         With Django's ORM there is no session. With Flask-SQLAlchemy, it defaults to ``db.session``.
         """
-        return running.run_sync(self._resources.keys, function, key, args, kwargs)
+        return run.run_sync(self._resources.keys, function, key, args, kwargs)
 
     @overload
     def fence(
@@ -500,7 +500,7 @@ class Landed:
         Raises:
             Rejected: This version, or a higher one, has been applied (412 ``fenced``).
         """
-        return running.fence(self._resources.keys, args)
+        return run.fence(self._resources.keys, args)
 
     def for_tenant(self, tenant: str | int | UUID) -> AbstractContextManager[None]:
         """Return a context manager in which enqueued work and keys belong to ``tenant``.

@@ -11,7 +11,7 @@ from landed._internal.blocking import run_blocking
 from landed._internal.errors import ConfigurationError
 from landed._internal.process import run_coroutine
 from landed.aggregates.store import find_store
-from landed.cli.operator import AppOption, CommandResult, command, target_of, when
+from landed.cli.operator import AppOption, CommandResult, command, format_time, target_of
 from landed.cli.options import load_app
 from landed.worker.store import projection_cursors
 
@@ -54,7 +54,7 @@ def list_aggregates(
         landed.close_sync()
     listed = aggregates_read[:limit]
     lines = [
-        f"{aggregate.subject}  version {aggregate.version}  {when(aggregate.changed_us)}"
+        f"{aggregate.subject}  version {aggregate.version}  {format_time(aggregate.changed_us)}"
         for aggregate in listed
     ]
     if len(aggregates_read) > limit:

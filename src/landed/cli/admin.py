@@ -15,8 +15,8 @@ from landed.cli.operator import (
     DatabaseOption,
     check_database_exists,
     command,
-    connected,
-    when,
+    connect,
+    format_time,
 )
 from landed.cli.options import AppArgument, load_app
 
@@ -65,7 +65,7 @@ def encrypt(app: AppOption = None, database: DatabaseOption = None) -> CommandRe
     """
     from landed.db.database import Database
 
-    with connected(database, app) as (engine, _):
+    with connect(database, app) as (engine, _):
         check_database_exists(engine)
         return _encrypt(Database(engine, is_patient=True))
 
@@ -160,11 +160,11 @@ def audit(
     Example: landed admin audit order/77 --database sqlite:///app.db
     """
     from landed.ops import audit as audit_log
-    from landed.ops.timeline import subjects_named
+    from landed.ops.timeline import find_subjects
 
     ids = None
     if what is not None:
-        ids = db.read_sync(lambda tx: subjects_named(tx.conn, what))
+        ids = db.read_sync(lambda tx: find_subjects(tx.conn, what))
         store = None if db.app is None else db.app._resources.store
         if store is not None and (id := store.find_id(what)) is not None:
             ids.append(id)
@@ -173,7 +173,7 @@ def audit(
     for row in rows:
         viewed_part = "payload" if row["action"] == audit_log.REVEAL else "timeline"
         lines.append(
-            f"{when(row['at'])}  {row['actor']}  {row['subject']}  {viewed_part}: {row['reason']}"
+            f"{format_time(row['at'])}  {row['actor']}  {row['subject']}  {viewed_part}: {row['reason']}"
         )
     return CommandResult([dict(row) for row in rows], lines or ["No payload access is recorded."])
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from landed._internal.blocking import run_blocking
 from landed.app import Landed
 from landed.cli.database import OpenedDatabase
-from landed.cli.operator import CommandResult, when
+from landed.cli.operator import CommandResult, format_time
 from landed.ops.aggregates import History, record_reveal
 from landed.ops.audit import AGGREGATE, Action
 
@@ -45,7 +45,9 @@ def _format_history(history: History) -> list[str]:
     for event in history.events:
         caller = "" if event.caller is None else f", by {event.caller}"
         payload = "" if event.payload is None else f": {event.payload}"
-        lines.append(f"  {when(event.at_us)}  {event.version}  {event.name}{caller}{payload}")
+        lines.append(
+            f"  {format_time(event.at_us)}  {event.version}  {event.name}{caller}{payload}"
+        )
     if history.state is not None:
         lines.append(f"  state: {history.state}")
     if history.problem is not None:

@@ -10,7 +10,7 @@ import typer
 
 from landed._internal.config import ENVIRON
 from landed._internal.errors import ConfigurationError, LandedError
-from landed.cli.operator import CommandResult, parse_time, when, with_options
+from landed.cli.operator import CommandResult, format_time, parse_time, with_options
 
 if TYPE_CHECKING:
     from landed.cli.database import OpenedDatabase
@@ -65,8 +65,8 @@ def _catch_up(
         since_us = parse_time(since, "--since")
     if not oldest_us <= since_us <= now_us:
         raise ConfigurationError(
-            f"The event list covers {when(oldest_us)} to {when(now_us)}, so it cannot be read from "
-            f"{when(since_us)}. Pass --since with a time in between."
+            f"The event list covers {format_time(oldest_us)} to {format_time(now_us)}, so it cannot be read from "
+            f"{format_time(since_us)}. Pass --since with a time in between."
         )
     if not is_dry_run:
         details = {"since_us": since_us}
@@ -84,7 +84,7 @@ def _catch_up(
         lines = [f"Not finished: {format_error(e)}. Run the command again."]
         is_complete = False
     summary = ", ".join(f"{count:,} {name}" for name, count in counts.items())
-    lines.insert(0, f"Events since {when(since_us)}: {summary}.")
+    lines.insert(0, f"Events since {format_time(since_us)}: {summary}.")
     lines += ["Events of connected accounts are not in the list. Have Stripe resend those."]
     if is_dry_run:
         lines.append("Nothing was stored.")

@@ -11,7 +11,7 @@ import typer
 
 from landed._internal.errors import ConfigurationError
 from landed._internal.task_errors import ActionRejectedError
-from landed.cli.operator import CommandResult, when, with_options
+from landed.cli.operator import CommandResult, format_time, with_options
 
 if TYPE_CHECKING:
     from sqlalchemy import Connection
@@ -282,10 +282,10 @@ def _explain(
 def _explain_work(db: OpenedDatabase, action: Action, what: str, *, reveal: bool) -> CommandResult:
     from landed.ops import audit
     from landed.ops.request_timeline import explain_requests
-    from landed.ops.timeline import load_timelines, subjects_named
+    from landed.ops.timeline import find_subjects, load_timelines
 
     def output(tx: AppConnection) -> list[Timeline]:
-        return list(load_timelines(tx, subjects_named(tx.conn, what)).values())
+        return list(load_timelines(tx, find_subjects(tx.conn, what)).values())
 
     timelines = db.read_sync(output)
     document = db.read_sync(lambda tx: explain_requests(tx, what))
@@ -311,7 +311,7 @@ def _format_timeline(timeline: dict[str, Any]) -> list[str]:
     ]
     for line in timeline["lines"]:
         output.append(
-            f"  {when(line['at_us'])}  {line['text']}"
+            f"  {format_time(line['at_us'])}  {line['text']}"
             + (f": {line['detail']}" if line["detail"] else "")
         )
         output += [f"      {frame}" for frame in line["traceback"].splitlines()]

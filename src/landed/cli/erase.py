@@ -10,7 +10,7 @@ from uuid import uuid5
 import typer
 
 from landed._internal.errors import ConfigurationError
-from landed.cli.operator import CommandResult, check_database_exists, connected, with_options
+from landed.cli.operator import CommandResult, check_database_exists, connect, with_options
 
 if TYPE_CHECKING:
     from landed.app import Landed
@@ -130,7 +130,7 @@ def _erase(
             counts |= _erase_in_database(db, action, what, tenant, lines, remarks, erase_options)
         with ExitStack() as stack:
             # An application that uses only `run` has no tables but those of its keys.
-            database = db or Database(stack.enter_context(connected(None, app))[0], is_patient=True)
+            database = db or Database(stack.enter_context(connect(None, app))[0], is_patient=True)
             check_database_exists(database.engine)
             if caller is not None:
                 owner = app if db is None else db.context

@@ -13,7 +13,7 @@ from landed._internal.clock import SystemClock
 from landed._internal.errors import ConfigurationError
 from landed._internal.task_errors import ActionRejectedError
 from landed.cli.app import PROGRAM, TARGET
-from landed.cli.operator import CommandResult, command, done, when
+from landed.cli.operator import CommandResult, command, format_time, report_change
 
 if TYPE_CHECKING:
     from sqlalchemy import Connection
@@ -129,7 +129,7 @@ def show(
     Example: landed incidents show order/77 --app shop:landed --reveal --reason "ticket 7"
     """
     from landed.ops import audit
-    from landed.ops.timeline import load_timelines, subjects_named, subjects_of
+    from landed.ops.timeline import find_subjects, load_timelines, subjects_of
 
     devices = _open_device_queues(db, queue)
     matches = _find_incidents(db, devices, subject)
@@ -145,7 +145,7 @@ def show(
             continue
 
         def read(tx: AppConnection, id: str = incident["id"], db: OpenedDatabase = db) -> Any:
-            ids = subjects_of(tx.conn, id) if id == subject else subjects_named(tx.conn, subject)
+            ids = subjects_of(tx.conn, id) if id == subject else find_subjects(tx.conn, subject)
             timelines = load_timelines(tx, ids).values()
             items = _incident_list(db, tx.conn, devices).items(id)["items"]
             return items, {timeline.id: timeline.kind for timeline in timelines}
@@ -338,7 +338,7 @@ def _find_incidents(
     if db is not None:
         sweep_sync(db)
         return db.read_sync(
-            lambda tx: _incident_list(db, tx.conn, devices).named(subject or "", is_narrow=True)
+            lambda tx: _incident_list(db, tx.conn, devices).find_open(subject or "", is_narrow=True)
         )
     now_us = int(SystemClock().wall_ms()) * 1000
     formatted = [
@@ -382,11 +382,11 @@ def _look_up(db: OpenedDatabase, action: Action, subject: str) -> CommandResult:
     from landed.effects.store import records
     from landed.effects.store.records import views
     from landed.effects.store.state_changes import Delays
-    from landed.ops.timeline import subjects_named
+    from landed.ops.timeline import find_subjects
     from landed.ops.triage import effect_actions
 
     def work(tx: AppConnection) -> CommandResult:
-        effects = views(tx.conn, list(subjects_named(tx.conn, subject)))
+        effects = views(tx.conn, list(find_subjects(tx.conn, subject)))
         if len(effects) != 1:
             raise ActionRejectedError(
                 f"A lookup needs exactly one effect, but {subject} names {len(effects)} "
@@ -404,7 +404,7 @@ def _look_up(db: OpenedDatabase, action: Action, subject: str) -> CommandResult:
             replace(action, reason=action.reason or "requested a lookup"),
             effect_actions.EffectToChange(effect.effect_id, contract, Delays()),
         )
-        return done(result, f"A worker looks up {subject} next.", effect=effect.effect_id)
+        return report_change(result, f"A worker looks up {subject} next.", effect=effect.effect_id)
 
     return db.transact_sync(work)
 
@@ -434,7 +434,7 @@ def _list_unknown_effects(db: OpenedDatabase, after: str) -> CommandResult:
         for effect in effects
     ]
     lines = [
-        f"{effect.effect_id}  {when(effect.created_at)}  {effect.state.value} ({effect.reason or '-'})  "
+        f"{effect.effect_id}  {format_time(effect.created_at)}  {effect.state.value} ({effect.reason or '-'})  "
         f"{effect.function} at {effect.api}  {effect.attempt_no} attempts, "
         f"{effect.lookup_count} lookups"
         for effect in effects

@@ -11,7 +11,7 @@ import typer
 
 from landed._internal.errors import ConfigurationError
 from landed._internal.version import __version__
-from landed.cli.operator import AppOption, DatabaseOption, connected, target_of
+from landed.cli.operator import AppOption, DatabaseOption, connect, target_of
 
 if TYPE_CHECKING:
     from sqlalchemy import Connection, Engine
@@ -73,7 +73,7 @@ def migrate(
     if not as_sql:
         if (dialect, start, group) != (None, None, None):
             raise ConfigurationError("--dialect, --from and --tables apply only with --sql.")
-        with connected(database, app) as (engine, application):
+        with connect(database, app) as (engine, application):
             log = _log_url(target_of(database, app)[0], application)
             before = (
                 _read_stored_version(engine) if is_check else _apply(engine, application, log, role)
@@ -87,7 +87,7 @@ def migrate(
     elif not any(target_of(database, app)):
         raise ConfigurationError("--sql needs --dialect postgresql, --dialect sqlite or --app.")
     else:
-        with connected(database, app) as (engine, application):
+        with connect(database, app) as (engine, application):
             log = _log_url(target_of(database, app)[0], application)
             store = application and application._resources.store
             has_log = log is not None and not (store and store.has_own_url)

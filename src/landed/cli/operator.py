@@ -77,7 +77,9 @@ class CommandResult(NamedTuple):
     """If true, a signal has stopped the command, and it exits with 130."""
 
 
-def done(result: ActionResult, line: str, repeated: str = "", **subject: object) -> CommandResult:
+def report_change(
+    result: ActionResult, line: str, repeated: str = "", **subject: object
+) -> CommandResult:
     """Build the output of a command that made a change.
 
     Args:
@@ -145,12 +147,12 @@ def with_options(
                 else:
                     arguments["db"] = None
                     if target_url or target_app or not is_optional:
-                        arguments["db"] = stack.enter_context(opened(target_url, target_app))
+                        arguments["db"] = stack.enter_context(open_database(target_url, target_app))
                     if has_app:
                         arguments["app"] = None
             result = function(**arguments)
         if as_json:
-            echo(json.dumps(result.document, default=plain, ensure_ascii=False))
+            echo(json.dumps(result.document, default=to_json_value, ensure_ascii=False))
         elif result.lines:
             echo(*map(adapt_hints, result.lines))
         if result.is_interrupted:
@@ -186,7 +188,7 @@ def _open_app(stack: ExitStack, target: str) -> tuple[Landed, OpenedDatabase | N
     app = load_app(target)
     has_only_aggregates = bool(app._resources.store) and not app._resources.has_runtime
     try:
-        return app, stack.enter_context(opened(None, app))
+        return app, stack.enter_context(open_database(None, app))
     except ConfigurationError as e:
         if not (has_only_aggregates or isinstance(e, _NotStartedError)):
             raise
@@ -225,7 +227,7 @@ def target_of(database: str | None, app: str | None) -> tuple[str | None, str | 
 
 
 @contextmanager
-def connected(
+def connect(
     database: str | None, app: str | Landed | None
 ) -> Iterator[tuple[Engine, Landed | None]]:
     """Yield ``(engine, application)`` for ``--database`` or ``--app``, then close the engine.
@@ -265,7 +267,9 @@ def connected(
 
 
 @contextmanager
-def opened(database: str | None, app: str | Landed | None = None) -> Iterator[OpenedDatabase]:
+def open_database(
+    database: str | None, app: str | Landed | None = None
+) -> Iterator[OpenedDatabase]:
     """Yield an ``OpenedDatabase`` for ``--database`` or ``--app``, and close it afterwards.
 
     No migrations are applied, so the application must have started on this database before.
@@ -279,7 +283,7 @@ def opened(database: str | None, app: str | Landed | None = None) -> Iterator[Op
     from landed.db.connection import AppContext
     from landed.db.migrations import fetch_digest_key
 
-    with connected(database, app) as (engine, application):
+    with connect(database, app) as (engine, application):
         check_database_exists(engine)
         name = _read_app_name(engine)
         if application is None:
@@ -365,7 +369,7 @@ def id_of(text: str, what: str = "ID") -> UUID:
         raise ConfigurationError(f"{what} takes a UUID, but {text!r} is not one.") from None
 
 
-def plain(value: object) -> object:
+def to_json_value(value: object) -> object:
     """Convert a value that ``json.dumps`` does not support to one that it does."""
     if isinstance(value, bytes | memoryview):
         return bytes(value).hex()
@@ -374,7 +378,7 @@ def plain(value: object) -> object:
     return str(value)
 
 
-def when(at_us: int | None) -> str:
+def format_time(at_us: int | None) -> str:
     """Format microseconds since 1970 as a UTC time, or ``None`` as a dash."""
     if at_us is None:
         return "-"

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from landed.cli.operator import CommandResult, done, with_options
+from landed.cli.operator import CommandResult, report_change, with_options
 
 if TYPE_CHECKING:
     from landed.cli.database import OpenedDatabase
@@ -55,7 +55,7 @@ def pause(
             " Each of its events also holds up later events about the same object, or with the same "
             f"order key, for: {', '.join(held_up)}."
         )
-    return done(result, text, kind=kind, name=name, holds_up=held_up)
+    return report_change(result, text, kind=kind, name=name, holds_up=held_up)
 
 
 @with_options
@@ -71,4 +71,4 @@ def resume(
 
     registry = Registry() if db.app is None else db.registry
     result = db.act(pauses.resume, action, registry, kind.value, name)
-    return done(result, f"The {kind} {name} is resumed.", kind=kind, name=name)
+    return report_change(result, f"The {kind} {name} is resumed.", kind=kind, name=name)

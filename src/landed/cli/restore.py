@@ -10,7 +10,7 @@ import typer
 
 from landed._internal.errors import ConfigurationError, StorageError
 from landed._internal.task_errors import RetryTransactionError
-from landed.cli.operator import CommandResult, parse_time, when, with_options
+from landed.cli.operator import CommandResult, format_time, parse_time, with_options
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -94,7 +94,7 @@ def _restore(
     counts = _mark(db, history, is_dry_run=is_dry_run)
     last = history.restores[-1]
     lines = [
-        f"Transactions between {when(last.lost_from)} and {when(last.at)} may be lost.",
+        f"Transactions between {format_time(last.lost_from)} and {format_time(last.at)} may be lost.",
         f"Effects {'to mark' if is_dry_run else 'marked'} as unknown: {counts.total():,}",
         *(f"  {counts[name]:,} {text}" for name, text in _OUTCOMES.items() if counts[name]),
         _TO_APPLY

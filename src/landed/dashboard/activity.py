@@ -29,7 +29,7 @@ from landed.ops.activity import (
 from landed.ops.monitoring import stats
 from landed.ops.timeline import load_timelines
 from landed.ops.triage import task_actions
-from landed.ops.triage.incident_text import moment
+from landed.ops.triage.incident_text import format_iso_time
 from landed.ops.triage.incidents import format_timeline
 from landed.ops.triage.resolution import REASON_MISSING, WHY_CHARS_MIN
 from landed.worker.definitions.registry import Registry
@@ -166,8 +166,8 @@ def _format_item(item: Item) -> Json:
         "id": str(item.position.id),
         "subject": format_subject(item.subject, item.tenant),
         "function": item.function and display_name(item.function),
-        "at": moment(item.position.at_us),
-        "due_at": moment(item.due_us),
+        "at": format_iso_time(item.position.at_us),
+        "due_at": format_iso_time(item.due_us),
         "is_contradicted": item.is_contradicted,
         **{name: getattr(item, name) for name in names},
     }
@@ -200,7 +200,7 @@ def _chart(db: AppConnection, activity: Activity, filter: Filter, period: str) -
     return {
         "period": period,
         "step_s": step_s,
-        "steps": [{"at": moment(start), **counts} for start, counts in steps.items()],
+        "steps": [{"at": format_iso_time(start), **counts} for start, counts in steps.items()],
     }
 
 
@@ -234,8 +234,8 @@ def workers_page(db: AppConnection, registry: Registry) -> Json:
             {
                 "name": f"{worker.host}:{worker.pid}",
                 "version": worker.version,
-                "started_at": moment(worker.started_at),
-                "seen_at": moment(worker.seen_at),
+                "started_at": format_iso_time(worker.started_at),
+                "seen_at": format_iso_time(worker.seen_at),
                 "is_alive": worker.is_alive,
             }
             for worker in stats.workers(db)
@@ -282,7 +282,8 @@ def _format_targets(db: AppConnection, registry: Registry) -> list[Json]:
         {
             "kind": target.kind,
             "name": target.name,
-            "pause": pause and {"by": pause.by, "reason": pause.reason, "at": moment(pause.at_us)},
+            "pause": pause
+            and {"by": pause.by, "reason": pause.reason, "at": format_iso_time(pause.at_us)},
             "paused_with": paused[target.parent].name if target.parent in paused else None,
         }
         for target, pause in targets

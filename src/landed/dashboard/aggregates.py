@@ -8,7 +8,7 @@ from uuid import uuid4
 from landed.dashboard.activity import InvalidRequestError, check_text
 from landed.ops.aggregates import History, record_reveal
 from landed.ops.audit import Action
-from landed.ops.triage.incident_text import moment
+from landed.ops.triage.incident_text import format_iso_time
 from landed.ops.triage.resolution import REASON_MISSING, WHY_CHARS_MIN
 from landed.worker.runtime import Runtime
 
@@ -52,7 +52,7 @@ def _format_history(history: History) -> Json:
         "events": [
             {
                 "version": event.version,
-                "at": moment(event.at_us),
+                "at": format_iso_time(event.at_us),
                 "name": event.name,
                 "caller": event.caller,
                 "payload": _shorten(event.payload),

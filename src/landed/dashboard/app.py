@@ -47,7 +47,7 @@ from landed.ops.audit import Action, audit_timelines
 from landed.ops.monitoring import probes
 from landed.ops.replays.dry_run import DryRun
 from landed.ops.replays.retained import replay_event
-from landed.ops.timeline import load_timelines, subjects_named, subjects_of
+from landed.ops.timeline import find_subjects, load_timelines, subjects_of
 from landed.ops.triage import unknown_requests
 from landed.ops.triage.incidents import ExternalIncidents, IncidentList
 from landed.ops.triage.resolution import (
@@ -124,7 +124,7 @@ class Live:
         closed_ids = [id for id in self._open if id not in open_ids]
         closed = [self._open.pop(id) for id in closed_ids]
         for incident in closed:
-            entry = incident_list.one_or_resolved(incident["id"], after_us=_since_us(incident))
+            entry = incident_list.get_open_or_resolved(incident["id"], after_us=_since_us(incident))
             if not entry:
                 entry = {**incident, "version": incident_list.now_us, "ended": _CLOSED_ELSEWHERE}
             entries.append(entry)
@@ -337,7 +337,7 @@ class Dashboard:
                 )
             case ["api", "find"]:
                 text = check_text("q", query.get("q", ""))
-                await self._audit_access(actor, lambda conn: subjects_named(conn, text))
+                await self._audit_access(actor, lambda conn: find_subjects(conn, text))
                 return JSONResponse(
                     {"found": await self._read(lambda incident_list: incident_list.find(text))}
                 )
@@ -446,7 +446,7 @@ class Dashboard:
             return 409, {
                 "title": str(e),
                 "incident": await self._read(
-                    lambda incident_list: incident_list.one_or_resolved(id)
+                    lambda incident_list: incident_list.get_open_or_resolved(id)
                 ),
             }
         runtime.notify()

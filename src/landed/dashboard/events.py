@@ -24,7 +24,7 @@ from landed.inbox.events import RejectedDelivery
 from landed.inbox.receiver import disposition_name
 from landed.inbox.source import Intake, Source
 from landed.ops.timeline import TimelineEntry, load_timelines
-from landed.ops.triage.incident_text import moment
+from landed.ops.triage.incident_text import format_iso_time
 from landed.ops.triage.incidents import format_timeline
 from landed.worker.store import claims, tasks
 from landed.worker.store.subscriptions import display_name
@@ -233,7 +233,7 @@ class Events:
             "source": row.source,
             "type": row.type,
             "subject": progress.about or row.event_id,
-            "at": moment(row.received_at),
+            "at": format_iso_time(row.received_at),
             "state": state,
             "description": description,
             "payload": None if source is None else _decode_body(source, row.body),

@@ -59,7 +59,7 @@ _IDS: Final = (
 )
 
 
-def subjects_named(
+def find_subjects(
     conn: Connection, text: str, *, limit: int | None = MATCHES_MAX, is_certain: bool = False
 ) -> list[UUID]:
     """Return the ids of the effects, events and jobs that match a search, oldest first.

@@ -47,7 +47,7 @@ from landed.effects.store.records import EFFECT
 from landed.inbox.receipts import ERASED_NAMES, RECEIPT
 from landed.ops.audit import Action, ActionResult, Details, details_of, perform
 from landed.ops.data.key_parts import has_part
-from landed.ops.timeline import subjects_named, tenants_of
+from landed.ops.timeline import find_subjects, tenants_of
 from landed.ops.triage.incident_text import Subjects
 from landed.ops.triage.incidents import VERB
 from landed.worker.store import subscriptions
@@ -91,7 +91,7 @@ def find_matches(db: AppConnection, reference: str, tenant: str | None = None) -
     # Any other postponed event matched only as the cause of an effect.
     origins = _existing_ids(conn, receipts.c.receipt_id, postponed)
     ids = (postponed - origins).union(
-        subjects_named(conn, reference, limit=None, is_certain=True), _find_by_key(conn, reference)
+        find_subjects(conn, reference, limit=None, is_certain=True), _find_by_key(conn, reference)
     )
     if tenant is not None:
         tenant_ids = {

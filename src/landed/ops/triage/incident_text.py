@@ -490,7 +490,7 @@ QUARANTINE_TEXT: Final[Mapping[str, str]] = {
 """The description of a quarantined event, by quarantine reason."""
 
 
-def moment(us: int | None) -> str | None:
+def format_iso_time(us: int | None) -> str | None:
     """Format a Unix timestamp in microseconds as an ISO 8601 string in UTC. None stays None."""
     return None if us is None else datetime.fromtimestamp(us / 1_000_000, UTC).isoformat()
 

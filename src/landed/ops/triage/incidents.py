@@ -41,7 +41,7 @@ from landed.db.tables import (
 from landed.effects.store.records import EFFECT, reconcile_queue
 from landed.inbox.receipts import RECEIPT
 from landed.ops.audit import details_of
-from landed.ops.timeline import TimelineEntry, load_timelines, subjects_named
+from landed.ops.timeline import TimelineEntry, find_subjects, load_timelines
 from landed.ops.triage import unknown_requests
 from landed.ops.triage.incident_text import (
     KIND_OF,
@@ -51,8 +51,8 @@ from landed.ops.triage.incident_text import (
     SubjectInfo,
     Subjects,
     describe_backlog,
+    format_iso_time,
     format_texts,
-    moment,
     past_tense,
 )
 from landed.worker.store import projection_cursors
@@ -184,7 +184,7 @@ def retrying(conn: Connection) -> list[dict[str, Any]]:
                 "subject": subject.about,
                 "function": subject.words.get("function"),
                 "error": error or "postponed",
-                "next_at": moment(next_us.get(id)),
+                "next_at": format_iso_time(next_us.get(id)),
             }
         )
     return entries
@@ -275,7 +275,7 @@ class Decision(NamedTuple):
 
     def to_json(self) -> Json:
         """Return an operator's decision on an incident as JSON: who chose what, when and why."""
-        document = {"at": moment(self.at), "by": self.by, "subject": self.about}
+        document = {"at": format_iso_time(self.at), "by": self.by, "subject": self.about}
         # If no reason was required, the action's own phrase was stored in its place.
         reason = "" if self.reason == PAST_TENSE[self.action] else self.reason
         return {**document, "resolution": past_tense(self.action, self.of), "reason": reason}
@@ -306,7 +306,7 @@ def format_incident(id: str, since: int, count: int, subject: SubjectInfo, *, no
         "subject": subject.about if count == 1 else f"{count:,} {many}",
         "function": subject.words.get("function"),
         "tenant": subject.tenant if count == 1 else None,
-        "since": moment(since),
+        "since": format_iso_time(since),
         "count": count,
         "error": subject.error,
         "details": [list(detail) for detail in subject.details if count == 1],
@@ -348,7 +348,7 @@ class IncidentList:
             "incidents": entries,
             "next": next_cursor,
             "retrying": retrying(self.db.conn),
-            "ended": self.ended(),
+            "ended": self.recent_decisions(),
             "quiet": self._recent_events(),
         }
 
@@ -365,7 +365,7 @@ class IncidentList:
         newest = select(receipts.c.received_at).order_by(receipts.c.receipt_id.desc()).limit(1)
         return {
             "today": f"{more}{count:,} event{'' if count == 1 else 's'}",
-            "last_at": moment(self.db.conn.execute(newest).scalar()),
+            "last_at": format_iso_time(self.db.conn.execute(newest).scalar()),
         }
 
     def total(self, *, limit: int | None = None) -> int:
@@ -412,7 +412,7 @@ class IncidentList:
         last_since, last_id, _ = entries[limit - 1]
         return page, f"{last_since}-{last_id}"
 
-    def one(self, id: str) -> Json | None:
+    def get_open(self, id: str) -> Json | None:
         """Return an open incident by its id, or ``None`` if there is none."""
         if id.startswith(ITEM):
             rows = self.db.conn.execute(_select_members(id)).mappings().all()
@@ -422,19 +422,19 @@ class IncidentList:
         matches = (derived for derived in self._derived if derived.id == id)
         return next(map(self._format_derived, matches), None)
 
-    def named(self, text: str, *, is_narrow: bool = False) -> list[Json]:
+    def find_open(self, text: str, *, is_narrow: bool = False) -> list[Json]:
         """Return the open incidents that match ``text``, as JSON.
 
         ``text`` is an incident id, or the name of an affected event, effect or job, such as
         ``order/77``. With ``is_narrow``, an unknown outcome is returned without the rest of its group.
         """
         id = next((derived.id for derived in self._derived if derived.info.about == text), text)
-        entry = self.one(id)
+        entry = self.get_open(id)
         if entry is not None:
             return [self._with_details(entry)]
-        causes = self._causes(subjects_named(self.db.conn, text), is_narrow=is_narrow)
+        causes = self._causes(find_subjects(self.db.conn, text), is_narrow=is_narrow)
         ids = [*causes.values(), *self._requests_named(text, is_narrow=is_narrow)]
-        matches = (self.one(cause) for cause in dict.fromkeys(ids))
+        matches = (self.get_open(cause) for cause in dict.fromkeys(ids))
         return [self._with_details(incident) for incident in matches if incident]
 
     def _requests_named(self, text: str, *, is_narrow: bool) -> list[str]:
@@ -468,13 +468,13 @@ class IncidentList:
             )
         return causes
 
-    def one_or_resolved(self, id: str, *, after_us: int = 0) -> Json | None:
+    def get_open_or_resolved(self, id: str, *, after_us: int = 0) -> Json | None:
         """Return an incident as JSON, even if an operator has already resolved it.
 
         A resolved incident has the key ``ended``. Returns ``None`` if the incident is not open and
         no operator resolved it since ``after_us``. The same cause may have had earlier incidents.
         """
-        incident = self.one(id)
+        incident = self.get_open(id)
         if incident is None:
             for row in self._read_audit_records([id]):
                 stored = details_of(row["after"]).get("entry")
@@ -490,14 +490,14 @@ class IncidentList:
 
         Returns each match as JSON, with its history and its open incident, if any.
         """
-        timelines = load_timelines(self.db, subjects_named(self.db.conn, text))
+        timelines = load_timelines(self.db, find_subjects(self.db.conn, text))
         causes = self._causes(timelines, is_narrow=True)
         others = [
             self._format_derived(derived)
             for derived in self._derived
             if text in (derived.info.about, *dict(derived.info.details).values())
         ]
-        others += filter(None, map(self.one, self._requests_named(text, is_narrow=True)))
+        others += filter(None, map(self.get_open, self._requests_named(text, is_narrow=True)))
         return [
             {"subject": incident["subject"], "event": None, "timeline": None, "incident": incident}
             for incident in others
@@ -506,7 +506,7 @@ class IncidentList:
                 "subject": timeline.subject,
                 "event": str(id) if timeline.kind == RECEIPT else None,
                 "timeline": format_timeline(timeline.lines, self.now_us),
-                "incident": self.one(causes[id]) if id in causes else None,
+                "incident": self.get_open(causes[id]) if id in causes else None,
             }
             for id, timeline in timelines.items()
         ]
@@ -544,7 +544,7 @@ class IncidentList:
                     "subject": info.about,
                     "tenant": info.tenant,
                     "id": row["subject_id"],
-                    "at": moment(row["opened_at"]),
+                    "at": format_iso_time(row["opened_at"]),
                     "incident": item_incidents.get(f"{ITEM}{row['incident_id']}"),
                 }
             )
@@ -554,7 +554,7 @@ class IncidentList:
             "timeline": None,
         }
 
-    def ended(self, *, limit: int = 5) -> list[Json]:
+    def recent_decisions(self, *, limit: int = 5) -> list[Json]:
         """Return the most recent operator decisions on incidents as JSON, newest first."""
         # Other audit records may far outnumber them, so only the newest records are searched.
         recent = select(audit_log).order_by(audit_log.c.at.desc()).limit(_AUDIT_SCAN_MAX).subquery()
@@ -771,7 +771,7 @@ def format_timeline(lines: Iterable[TimelineEntry], now_us: int) -> list[Json]:
     """
     return [
         {
-            "at": moment(line.at_us or now_us),
+            "at": format_iso_time(line.at_us or now_us),
             "text": line.text,
             "detail": line.detail,
             "traceback": line.traceback,

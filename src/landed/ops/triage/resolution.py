@@ -43,10 +43,10 @@ from landed.ops.audit import (
     reject_quarantine,
     release_quarantine,
 )
-from landed.ops.timeline import subjects_named, tenants_of
+from landed.ops.timeline import find_subjects, tenants_of
 from landed.ops.triage import effect_actions, unknown_requests
 from landed.ops.triage.effect_actions import EffectToChange
-from landed.ops.triage.incident_text import PAST_TENSE, moment, past_tense
+from landed.ops.triage.incident_text import PAST_TENSE, format_iso_time, past_tense
 from landed.ops.triage.incidents import VERB, ExternalIncidents, IncidentList, Json
 from landed.outbox.sinks import Delivered, OutgoingMessage, SendResult
 from landed.worker.definitions.registry import Registry
@@ -139,7 +139,7 @@ def decide(
     # The second statement sees a row that replaced the one whose lock the first waited for.
     rows = _lock_rows(db.conn, id) or _lock_rows(db.conn, id)
     incident_list = IncidentList(db, external)
-    entry = incident_list.one(id)
+    entry = incident_list.get_open(id)
     if entry is None or request.action not in {option["action"] for option in entry["actions"]}:
         raise ActionRejectedError(_conflict_message(incident_list, id, request))
     option = next(option for option in entry["actions"] if option["action"] == request.action)
@@ -312,7 +312,7 @@ def _filter_by_subject(
     """
     if subject is None:
         return rows
-    ids = list(subjects_named(conn, subject))
+    ids = list(find_subjects(conn, subject))
     handlers = select(tasks.all_tasks.c.task_id).where(tasks.all_tasks.c.cause_id.in_(ids))
     subject_ids = {str(id) for id in (*ids, *conn.scalars(handlers))}
     subject_rows = [row for row in rows if row["subject_id"] in subject_ids]
@@ -372,10 +372,10 @@ def _format_after_resolution(
     incident_list: IncidentList, id: str, before: Json, request: ResolutionRequest
 ) -> Json:
     """Return the incident's JSON for display right after an operator has acted on it."""
-    current = None if request.action == "acknowledge" else incident_list.one(id)
+    current = None if request.action == "acknowledge" else incident_list.get_open(id)
     if current is None:
         info = {
-            "at": moment(incident_list.now_us),
+            "at": format_iso_time(incident_list.now_us),
             "by": request.actor,
             "subject": before["subject"],
         }
@@ -581,9 +581,9 @@ class IncidentHook:
         def find_incidents(db: AppConnection) -> list[Json]:
             incident_list = IncidentList(db)
             # The cause comes first, because its first subject may have recovered without the others.
-            if alert.get("cause") and (entries := incident_list.named(alert["cause"])):
+            if alert.get("cause") and (entries := incident_list.find_open(alert["cause"])):
                 return entries
-            return incident_list.named(alert["subject"].partition("/")[2])
+            return incident_list.find_open(alert["subject"].partition("/")[2])
 
         for entry in await self._runtime.database.read(find_incidents):
             if entry["kind"] == unknown_requests.KIND:  # a caller or a path may be personal data
