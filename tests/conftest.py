@@ -95,51 +95,23 @@ def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> bool | None:
     return True
 
 
-SLOW = (
-    "tests/both_databases/database/test_statements.py::test_no_dashboard_filter_or_page_scans_a_whole_table_or_index",
-    "tests/both_databases/database/test_engines.py",
-    "tests/both_databases/database/test_outages.py",
-    "tests/both_databases/database/test_schema_sql.py",
-    "tests/both_databases/database/test_statements.py::test_periodic_queries_never_scan_finished_rows",
-    "tests/both_databases/django_app/test_django.py::test_the_django_projects_webhook_job_and_effect_tests_pass[postgres-psycopg2]",
-    "tests/both_databases/django_app/test_django.py::test_the_django_projects_webhook_job_and_effect_tests_pass[sqlite]",
-    "tests/both_databases/effects/test_killed_actions.py",
-    "tests/both_databases/idempotency/test_differential.py",
-    "tests/both_databases/idempotency/test_django.py::test_django_views_give_the_same_responses_as_other_frameworks[sqlite]",
+SLOW_FOLDERS = (
     "tests/both_databases/restore/",
-    "tests/both_databases/stories/test_crash_points.py",
-    "tests/both_databases/test_bounded_storage.py",
-    "tests/both_databases/testing/test_plugin.py",
-    "tests/both_databases/webhooks/test_encryption.py",
-    "tests/both_databases/webhooks/test_on_call.py",
-    "tests/both_databases/webhooks/test_operations.py",
-    "tests/both_databases/webhooks/test_own_transaction.py",
-    "tests/both_databases/webhooks/test_provider_deliveries.py::test_a_malformed_event_in_a_sendgrid_batch_does_not_affect_the_other_events",
-    "tests/both_databases/webhooks/test_receive_command.py",
-    "tests/both_databases/webhooks/test_receiving_crashes.py",
-    "tests/both_databases/webhooks/test_receiving_fuzz.py",
-    "tests/both_databases/webhooks/test_resolutions.py::test_work_in_any_stuck_state_is_listed_as_an_incident_with_actions_that_resolve_it",
-    "tests/both_databases/worker/test_shared_limits.py",
-    "tests/both_databases/worker/test_turns.py",
     "tests/brokers/",
     "tests/browser/",
-    "tests/conformance/test_engines.py",
-    "tests/docs/test_patterns.py",
-    "tests/docs/test_provider_sdks.py",
-    "tests/docs/test_sdk_recipes.py",
-    "tests/docs/test_services.py",
     "tests/integration/",
-    "tests/project/test_pyright.py",
-    "tests/simulation/",
 )
-"""The expensive suites. CI runs them after ``make test``, which must fit in five minutes."""
+"""The expensive suites. CI runs them after ``make test``, which must fit in five minutes.
+
+An expensive test in another folder is marked ``slow`` in its file.
+"""
 
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     """Apply the ``slow`` and ``postgres`` markers before ``-m`` selects tests."""
     for item in items:
-        if item.nodeid.startswith(SLOW):
+        if item.nodeid.startswith(SLOW_FOLDERS):
             item.add_marker("slow")
         _, _, parameters = item.name.partition("[")
         if "postgres_cluster" in getattr(item, "fixturenames", ()) or "postgres" in parameters:

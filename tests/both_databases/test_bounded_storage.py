@@ -56,6 +56,8 @@ from tests.both_databases.webhooks.test_retention import (
 from tests.support.keyed import run_keyed
 from tests.support.pages import Page
 
+pytestmark = pytest.mark.slow
+
 
 def test_every_table_has_a_retention_policy():
     defined = [

@@ -19,6 +19,8 @@ from landed.log.storage.sqlite import open_sqlite
 from tests.conformance.suite import EngineUnderTest, Opener, Requirement, all_requirements
 from tests.support.logs_on_postgres import dsn
 
+pytestmark = pytest.mark.slow
+
 Maker = Callable[[pytest.FixtureRequest, Limits], Opener]
 
 

@@ -17,7 +17,7 @@ from landed.testing import crash_test
 from tests.docs.shop import IMPORTS, Base, Order
 from tests.support.pages import Page
 
-pytestmark = pytest.mark.real_loop
+pytestmark = [pytest.mark.slow, pytest.mark.real_loop]
 
 LOST = "lost"
 

@@ -25,7 +25,7 @@ from tests.support import payments
 from tests.support.pages import Page
 from tests.support.payments import SECRET, Delivery, adyen_item
 
-pytestmark = pytest.mark.filterwarnings("ignore")  # the SDKs' own warnings
+pytestmark = [pytest.mark.slow, pytest.mark.filterwarnings("ignore")]  # the SDKs' own warnings
 EVENT = {"id": "1", "note": "ü: \\"}
 
 

@@ -16,6 +16,8 @@ from landed import Api
 from tests.both_databases.effects.sdk_clients import LOST, serve
 from tests.support.pages import Page
 
+pytestmark = pytest.mark.slow
+
 RECIPES = {
     # The module: the effect, its arguments, and its state after a 429.
     "resend": ("send_receipt", ("ann@example.org",), "retry"),

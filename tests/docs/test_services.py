@@ -21,7 +21,7 @@ from landed.outbox import OutgoingMessage
 from tests.docs.shop import Order
 from tests.support.pages import ROOT, Page
 
-pytestmark = pytest.mark.real_loop
+pytestmark = [pytest.mark.slow, pytest.mark.real_loop]
 
 
 @pytest.fixture

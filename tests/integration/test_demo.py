@@ -18,6 +18,8 @@ from tests.integration.accounts_process import Process
 from tests.integration.demo_process import HTTP, until
 from tests.support import forked
 
+pytestmark = pytest.mark.slow
+
 PROCESSES = 4
 """The shop; the log and two replicas."""
 READY = "demo ready at http://127.0.0.1:"

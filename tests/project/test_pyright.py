@@ -6,6 +6,8 @@ from pathlib import Path
 
 import pytest
 
+pytestmark = pytest.mark.slow
+
 
 def test_pyright_rejects_exactly_the_marked_lines() -> None:
     pytest.importorskip("pyright", reason="`make test-slow` installs it")

@@ -21,6 +21,8 @@ from tests.simulation.fleet.disk.torn_writes import (
 )
 from tests.unit.log.storage.sqlite.logfile import A, B, LogFile, event, key, opened
 
+pytestmark = pytest.mark.slow
+
 TEARS = 30
 MANY = 3_000
 

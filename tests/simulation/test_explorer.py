@@ -13,6 +13,8 @@ from tests.simulation.fleet.explore import explore, simulate
 from tests.simulation.fleet.plan import draw
 from tests.simulation.fleet.timeline import format_timeline, record_log
 
+pytestmark = pytest.mark.slow
+
 SEEDS = 30
 RARE = (47, 58, 199, 311, 583)
 """Runs that went through what few others do."""

@@ -4,6 +4,8 @@ import asyncio
 from random import Random
 from uuid import UUID
 
+import pytest
+
 from demo.banking.decide import command_of
 from demo.banking.domain import Accounts, Deposit, account_key
 from landed.log import Done, RetryPolicy, SafeLoop, ServiceIdentity
@@ -17,6 +19,8 @@ from landed.log.storage.group_commit.writer import GroupCommitWriter
 from landed.log.storage.interface import submit_request
 from landed.log.storage.memory import MemoryStore, open_memory
 from tests.support import simulated
+
+pytestmark = pytest.mark.slow
 
 ACCOUNT = UUID(int=7)
 KEY = account_key(ACCOUNT)

@@ -24,6 +24,8 @@ from landed.log.offline.store import QueueStore
 from tests.integration.process import Serving
 from tests.simulation.gateway_run import COVERED, Life, Login, Network, View
 
+pytestmark = pytest.mark.slow
+
 STEPS = 60
 
 

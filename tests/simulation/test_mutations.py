@@ -16,7 +16,7 @@ from tests.mutations.recorded_seeds import SEEDS
 from tests.mutations.table import MUTATIONS
 
 each = pytest.mark.parametrize("mutation", MUTATIONS, ids=lambda mutation: mutation.name)
-pytestmark = pytest.mark.real_loop  # runs bring a loop of their own
+pytestmark = [pytest.mark.slow, pytest.mark.real_loop]  # runs bring a loop of their own
 
 
 @each

@@ -10,6 +10,8 @@ from landed.log.offline.models import ConfirmedRun
 from tests.simulation.fleet.explore import collect_if_due, collected_between_runs
 from tests.simulation.offline_run import lost_by, simulate, wrong_with
 
+pytestmark = pytest.mark.slow
+
 SEEDS = 150
 MANY = 5_000
 RESTORED = 60

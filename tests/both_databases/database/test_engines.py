@@ -33,6 +33,8 @@ from landed.providers import Stripe
 from tests.support import postgres
 from tests.support.certificates import Authority
 
+pytestmark = pytest.mark.slow
+
 ONE_CONNECTION: dict[str, Any] = {"pool_size": 1, "max_overflow": 0}
 _EVENT_IDS = count()
 

@@ -31,6 +31,8 @@ from tests.support import postgres
 from tests.support.faulty_proxy import FaultyProxy, Link
 from tests.support.sqlite import wal_url
 
+pytestmark = pytest.mark.slow
+
 TIMEOUT_S = 2
 SECRET = "whsec_" + "c2FtcGxl" * 4
 NOTE = text("INSERT INTO notes VALUES (:note)")

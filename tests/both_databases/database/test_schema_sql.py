@@ -22,6 +22,8 @@ from tests.support import forked
 from tests.support.freeze_schema import ROWS, SQL, TABLE_SETS, states_of, use
 from tests.support.pages import Page
 
+pytestmark = pytest.mark.slow
+
 CHANGED = (
     "The tables differ from the stored SQL. Add a migration step and the SQL of a new version "
     "(docs/operations/database.md)."
@@ -240,7 +242,6 @@ else:
 """
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("is_offline", [False, True])
 def test_the_alembic_revision_in_the_schema_guide_creates_the_same_schema_as_the_migrate_command(
     databases, is_offline, tmp_path

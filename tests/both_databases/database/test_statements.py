@@ -418,6 +418,7 @@ def walks(db, rows, *, level="2"):
     }
 
 
+@pytest.mark.slow
 def test_periodic_queries_never_scan_finished_rows(app_db):
     assert walks(app_db, 20_000) == {name: [] for name in _TIMED}
 
@@ -507,6 +508,7 @@ def rows_read(db: AppDb, work: Callable[[AppConnection], Any]) -> int:
         return steps["steps"] // 3  # a scan takes at least three steps per row
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("has_statistics", [True, pytest.param(False, marks=pytest.mark.slow)])
 def test_no_dashboard_filter_or_page_scans_a_whole_table_or_index(
     app_db: AppDb, has_statistics: bool

@@ -27,6 +27,8 @@ from tests.both_databases.internals import receipts as receipt_rows
 from tests.both_databases.stories.test_essential import SQLITE_FIRST
 from tests.both_databases.webhooks.test_retention import POLICY, aged, handled_event, settle
 
+pytestmark = pytest.mark.slow
+
 
 def every(step: int = 1) -> Iterator[int]:
     """The statements to be killed at. The caller stops once an action completes."""

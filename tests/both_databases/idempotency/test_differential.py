@@ -10,6 +10,8 @@ import pytest
 from tests.support import forked
 from tests.support.sqlite import wal_url
 
+pytestmark = pytest.mark.slow
+
 ROOT = Path(__file__).parents[3]
 
 

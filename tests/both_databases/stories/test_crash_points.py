@@ -19,6 +19,8 @@ from tests.both_databases.stories.mortal import asleep, killed
 from tests.both_databases.stories.test_essential import SQLITE_FIRST, bank, bus, is_done_once
 from tests.support.pooler import pooled
 
+pytestmark = pytest.mark.slow
+
 __all__ = ["bank", "bus"]  # fixtures
 
 

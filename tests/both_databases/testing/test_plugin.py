@@ -7,6 +7,8 @@ import sys
 
 import pytest
 
+pytestmark = pytest.mark.slow
+
 # A run within this process forgets what it imported; imported here, everything exists only once.
 
 pytest_plugins = ["pytester"]

@@ -35,6 +35,8 @@ from tests.both_databases.internals import tasks as task_rows
 from tests.both_databases.sample_app import SampleApp, note
 from tests.support.keyed import run_keyed
 
+pytestmark = pytest.mark.slow
+
 ONE, TWO = (base64.b64encode(bytes([n]) * 32).decode() for n in (1, 2))
 PERSON = "ann.smith@example.org"
 

@@ -26,6 +26,8 @@ from tests.both_databases.conftest import AppDb, on_sqlite
 from tests.both_databases.internals import attempts, incidents, quarantine, run, tasks
 from tests.both_databases.webhooks.test_encryption import PERSON, stored
 
+pytestmark = pytest.mark.slow
+
 DATABASES = ["postgres"]
 Json = dict[str, Any]
 

@@ -26,6 +26,8 @@ from tests.both_databases.stories.billing import billing
 from tests.both_databases.stories.test_essential import bank, bus
 from tests.both_databases.worker_lives import invariants
 
+pytestmark = pytest.mark.slow
+
 __all__ = ["bank", "bus"]  # fixtures
 DATABASES = ["postgres"]
 

@@ -19,6 +19,8 @@ from tests.both_databases.conftest import AppDb
 from tests.both_databases.internals import all_tasks
 from tests.both_databases.sample_app import SampleApp, note, notes
 
+pytestmark = pytest.mark.slow
+
 WAYS = [
     ("postgres", "sync"),
     ("postgres", "postgresql+asyncpg"),

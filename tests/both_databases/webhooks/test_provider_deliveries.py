@@ -6,6 +6,7 @@ import json
 from collections.abc import Mapping
 
 import httpx
+import pytest
 from sqlalchemy.orm import Session
 
 from landed import ReceivedEvent
@@ -40,6 +41,7 @@ async def test_the_slack_challenge_is_echoed_only_if_it_is_signed(app_db: AppDb)
         assert "3eZbrw1aB" not in forged.text
 
 
+@pytest.mark.slow
 async def test_a_malformed_event_in_a_sendgrid_batch_does_not_affect_the_other_events(
     app_db: AppDb,
 ) -> None:

@@ -33,6 +33,8 @@ from tests.support import forked
 from tests.support.async_drivers import async_url
 from tests.support.lines import next_line
 
+pytestmark = pytest.mark.slow
+
 MODULE = """
 from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
 from landed import Landed

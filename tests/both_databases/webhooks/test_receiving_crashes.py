@@ -15,6 +15,8 @@ from tests.both_databases.internals import alerts, all_tasks, incidents, quarant
 from tests.both_databases.internals import tasks as task_rows
 from tests.both_databases.receiver import Receivers, receivers
 
+pytestmark = pytest.mark.slow
+
 UNKNOWN = {"id": "e1", "type": "acme.unknown.v1"}
 
 

@@ -15,6 +15,8 @@ from tests.both_databases.conftest import AppDb
 from tests.both_databases.delivering import TYPE, cloudevents, door
 from tests.both_databases.internals import receipts
 
+pytestmark = pytest.mark.slow
+
 DATABASES = ["postgres"]
 
 names = st.sampled_from(

@@ -252,6 +252,7 @@ def program(app_db: AppDb, monkeypatch: pytest.MonkeyPatch) -> Any:
     return landed
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("state", sorted(MADE))
 def test_work_in_any_stuck_state_is_listed_as_an_incident_with_actions_that_resolve_it(
     app_db: AppDb, state: str, program: Any

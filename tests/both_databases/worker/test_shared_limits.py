@@ -29,6 +29,8 @@ from tests.simulation.shop.invariants import most_within
 from tests.simulation.shop.machine import Machine
 from tests.simulation.shop.world import World
 
+pytestmark = pytest.mark.slow
+
 # --- In virtual time
 
 

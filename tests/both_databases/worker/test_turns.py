@@ -19,6 +19,8 @@ from tests.both_databases.internals import tasks
 from tests.both_databases.sample_app import until
 from tests.both_databases.worker.test_dispatcher import _ROWS_READ, scalar
 
+pytestmark = pytest.mark.slow
+
 tenant: ContextVar[str] = ContextVar("tenant")
 
 
