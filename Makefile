@@ -65,21 +65,21 @@ test-slow: $(VENV)/.sdks ## The expensive suites: browsers, killed processes, si
 	$(BIN)/python -m pytest -n $(WORKERS) --dist worksteal -q -m 'slow and not long'
 
 test-deployment: setup ## A deploy, a failover and a restore under load; needs postgresql and pgbouncer
-	$(BIN)/python -m pytest -n 4 -q -o faulthandler_timeout=850 tests/deployment
+	$(BIN)/python -m pytest -n 4 -q -o faulthandler_timeout=850 tests/system/deployment
 
 test-ordinary: setup ## Deploys, outages and bad releases with default settings; needs postgresql and prometheus; options: ARGS=--help
-	$(BIN)/python -m tests.ordinary $(ARGS)
+	$(BIN)/python -m tests.system.ordinary_days $(ARGS)
 
 $(VENV)/.hosts: $(VENV)/.ready
 	$(INSTALL) --group hosting
 	@touch $@
 
 test-hosting: $(VENV)/.hosts ## Each framework on real servers, drivers and poolers; needs postgresql and pgbouncer; options: ARGS=--help
-	$(BIN)/python -m tests.hosting $(ARGS)
+	$(BIN)/python -m tests.system.hosting $(ARGS)
 
 test-brokers: setup ## The inbox and the outbox on Kafka, RabbitMQ and NATS; installs the first two
 	$(BIN)/python -m tests.support.brokers
-	LANDED_TEST_BROKERS=kafka,rabbitmq,nats $(BIN)/python -m pytest -q -m 'not long' tests/brokers
+	LANDED_TEST_BROKERS=kafka,rabbitmq,nats $(BIN)/python -m pytest -q -m 'not long' tests/system/brokers
 
 test-debian-postgres: setup ## The tests that use PostgreSQL, on the server that the distribution installed
 	LANDED_TEST_POSTGRES=debian $(BIN)/python -m pytest -n $(WORKERS) --dist worksteal -q -m 'postgres and not long'
@@ -95,7 +95,7 @@ dist: $(VENV)/.releases ## Build an sdist and, from it, a wheel in dist/; publis
 
 test-dist: setup dist ## Check the contents of dist/, and run each extra alone in a new environment; installs Kafka and RabbitMQ
 	$(BIN)/python -m tests.support.brokers
-	LANDED_TEST_BROKERS=kafka,rabbitmq,nats $(BIN)/python -m pytest -q tests/smoke/check_dist.py $(ARGS)
+	LANDED_TEST_BROKERS=kafka,rabbitmq,nats $(BIN)/python -m pytest -q tests/system/smoke/check_dist.py $(ARGS)
 
 test-versions: $(VENV)/.releases ## Test Python 3.11 with the lowest dependencies, and 3.14 with the newest; options: ARGS=--help
 	$(BIN)/python -m tools.versions $(ARGS)
@@ -110,7 +110,7 @@ explore: setup ## Simulate the event log under faults; options: make explore ARG
 	$(BIN)/python -m tests.simulation.fleet $(ARGS)
 
 conform: setup ## Check every storage engine against the log's requirements; options: ARGS=--help
-	$(BIN)/python -m tests.conformance $(ARGS)
+	$(BIN)/python -m tests.log.conformance $(ARGS)
 
 check: setup ## Format, lint, types and the direction of imports
 	$(BIN)/ruff format --check .
@@ -126,7 +126,7 @@ $(VENV)/.docs: $(VENV)/.ready
 docs: $(VENV)/.docs ## Build the documentation in build/docs; any warning or broken link is an error
 	rm -rf build/docs
 	$(BIN)/python -m sphinx -q -W --keep-going -E -d build/doctrees docs build/docs
-	$(BIN)/python -m pytest -q tests/site
+	$(BIN)/python -m pytest -q tests/project/site
 	@echo "Open file://$(abspath build/docs/index.html)"
 
 $(VENV)/.measures: $(VENV)/.ready

@@ -1,8 +1,8 @@
 """Async tests need no plugin: a coroutine test runs on a loop of its own.
 
-That loop is the simulated one (virtual time, no ports, one history a seed), and a test that leaves
-a task, an exception or a coroutine behind fails. Tests that need real sockets, threads or processes
-are marked ``real_loop`` or live in tests/integration, tests/browser or tests/both_databases.
+In tests/log and tests/simulation, that loop is the simulated one (virtual time, no ports, one history a seed),
+and a test that leaves a task, an exception or a coroutine behind fails. Elsewhere it is the real one.
+The markers ``real_loop`` and ``simulated_loop`` choose the other loop.
 """
 
 from __future__ import annotations
@@ -13,7 +13,6 @@ import inspect
 import math
 import os
 from collections.abc import Coroutine, Generator, Iterator
-from pathlib import Path
 from typing import Any
 
 import pytest
@@ -23,10 +22,17 @@ from landed._internal import keys
 from landed.worker.store import counters
 from tests.support import postgres, simulated
 from tests.support.compiled import share_compiled_statements
+from tests.support.databases import (  # noqa: F401  # fixtures and a hook
+    app_db,
+    empty_postgres,
+    postgres_template,
+    pytest_generate_tests,
+    sqlite_template,
+)
 from tests.support.logs_on_postgres import LogDatabase
 
 # The suite asserts outside test modules, and its failures should be explained like a test's.
-pytest.register_assert_rewrite("tests.conformance.suite")
+pytest.register_assert_rewrite("tests.log.conformance.suite")
 
 # One commit, one verdict: what is drawn depends on the test alone, and nothing on how busy the machine
 # is. `make long` draws afresh, and leaves what it finds behind as an example.
@@ -39,8 +45,10 @@ share_compiled_statements()
 
 os.environ["LANDED_DEV_TOKEN"] = "development"  # instead of a file in the home directory
 
-collect_ignore_glob = ["site"]  # needs the built site, so `make docs` names it
-collect_ignore = ["deployment"]  # `make test-deployment` names it
+collect_ignore = [
+    "project/site",  # needs the built site, so `make docs` names it
+    "system/deployment",  # `make test-deployment` names it
+]
 
 # With Python's own thresholds the collector of cycles took a fifteenth of the tests' time.
 gc.set_threshold(50_000, 5, 20)
@@ -50,9 +58,7 @@ gc.set_threshold(50_000, 5, 20)
 if not os.environ.get("LANDED_TEST_AFRESH") and (_folder := postgres.in_memory()):
     os.environ.setdefault("PYTEST_DEBUG_TEMPROOT", _folder)
 
-_REAL_ROOMS = tuple(
-    Path(__file__).parent / name for name in ("integration", "browser", "both_databases", "brokers")
-)
+_SIMULATED_FOLDERS = ("tests/log/", "tests/simulation/")
 
 
 @pytest.hookimpl(wrapper=True)
@@ -66,8 +72,10 @@ def pytest_runtest_teardown() -> Generator[None]:
 
 
 def _needs_real_loop(item: pytest.Function) -> bool:
-    is_marked = item.get_closest_marker("real_loop") is not None
-    return is_marked or any(item.path.is_relative_to(room) for room in _REAL_ROOMS)
+    if item.get_closest_marker("real_loop"):
+        return True
+    is_marked = item.get_closest_marker("simulated_loop") is not None
+    return not (is_marked or item.nodeid.startswith(_SIMULATED_FOLDERS))
 
 
 def _patience_s(config: pytest.Config) -> float:
@@ -96,10 +104,12 @@ def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> bool | None:
 
 
 SLOW_FOLDERS = (
-    "tests/both_databases/restore/",
-    "tests/brokers/",
-    "tests/browser/",
-    "tests/integration/",
+    "tests/ops/restores/",
+    "tests/system/applications/",
+    "tests/system/brokers/",
+    "tests/system/browser/",
+    "tests/system/hostile_input/",
+    "tests/system/log/",
 )
 """The expensive suites. CI runs them after ``make test``, which must fit in five minutes.
 

@@ -16,9 +16,9 @@ from landed.effects.effect import Effect
 from landed.inbox.source import Source
 from landed.ops.triage.incident_text import PAST_TENSE
 from landed.ops.triage.task_actions import Verb
-from tests.mutations.grounds import SHOP
-from tests.mutations.table import MUTATIONS
 from tests.project.test_rules import ROOT
+from tests.simulation.mutations.grounds import SHOP
+from tests.simulation.mutations.table import MUTATIONS
 from tests.simulation.shop import generator
 from tests.simulation.shop.invariants import INVARIANTS
 from tests.simulation.shop.operating import ACTIONS
@@ -44,8 +44,8 @@ ALWAYS_PASSED = {
     "api": {"name", "url"},
 }
 _ADMISSION = "It rejects a delivery before anything is stored"
-_HTTP = "It affects only the HTTP exchange, which tests/both_databases/effects/generated covers"
-_REQUESTS = "It affects only requests, which tests/both_databases/idempotency generates"
+_HTTP = "It affects only the HTTP exchange, which tests/effects/generated covers"
+_REQUESTS = "It affects only requests, which tests/idempotency generates"
 NOT_GENERATED = {
     "app.auto_migrate": "It affects only the creation of tables",
     "app.response_ttl": "Stored responses meet no background feature",

@@ -60,7 +60,7 @@ def test_nothing_cites_a_document_outside_the_repository() -> None:
 def test_every_documented_design_rule_names_an_existing_test() -> None:
     defined = INVARIANTS.keys() | {
         name
-        for path in python_files("tests", "tests/conformance/suite")
+        for path in python_files("tests", "tests/log/conformance/suite")
         for name in re.findall(r"^(?:async )?def (\w+)", path.read_text(), re.MULTILINE)
     }
     unproven = [

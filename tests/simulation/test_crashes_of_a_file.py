@@ -11,7 +11,7 @@ from random import Random
 import pytest
 
 from landed.log.model import ANY, Delete, DeletePart, Part, Trim, Write
-from tests.integration.audit import audit
+from tests.log.storage.sqlite.logfile import A, B, LogFile, event, key, opened
 from tests.simulation.fleet.disk.torn_writes import (
     DiskImage,
     read_image,
@@ -19,7 +19,7 @@ from tests.simulation.fleet.disk.torn_writes import (
     tear_commit,
     write_image,
 )
-from tests.unit.log.storage.sqlite.logfile import A, B, LogFile, event, key, opened
+from tests.support.log_file_audit import audit
 
 pytestmark = pytest.mark.slow
 

@@ -21,8 +21,8 @@ from landed.aggregates.gateway import admission, gateway, journal
 from landed.log import DeviceQueue
 from landed.log.offline.models import EventIdReusedError
 from landed.log.offline.store import QueueStore
-from tests.integration.process import Serving
 from tests.simulation.gateway_run import COVERED, Life, Login, Network, View
+from tests.support.log_server import Serving
 
 pytestmark = pytest.mark.slow
 

@@ -1,7 +1,7 @@
 """Rules broken on purpose: a simulator that finds nothing proves nothing unless it finds these.
 
 Each is tried at the seed at which it was caught last; if the runs have changed since, it is
-searched for. ``python -m tests.mutations`` prints new seeds.
+searched for. ``python -m tests.simulation.mutations`` prints new seeds.
 """
 
 from __future__ import annotations
@@ -10,10 +10,10 @@ import functools
 
 import pytest
 
-from tests.mutations.hunt import SEEDS_MAX, hunt
-from tests.mutations.mutation import Ground, Mutation
-from tests.mutations.recorded_seeds import SEEDS
-from tests.mutations.table import MUTATIONS
+from tests.simulation.mutations.hunt import SEEDS_MAX, hunt
+from tests.simulation.mutations.mutation import Ground, Mutation
+from tests.simulation.mutations.recorded_seeds import SEEDS
+from tests.simulation.mutations.table import MUTATIONS
 
 each = pytest.mark.parametrize("mutation", MUTATIONS, ids=lambda mutation: mutation.name)
 pytestmark = [pytest.mark.slow, pytest.mark.real_loop]  # runs bring a loop of their own

@@ -35,11 +35,11 @@ from landed.idempotency.tables import TABLES
 from landed.log.projections.postgres import store
 from landed.log.storage.postgres import schema
 from landed.testing import deliver, settle
-from tests.both_databases.database.frozen.shop import Shop
+from tests.db.frozen.shop import Shop
 from tests.support import postgres
 
 SQL = Path(scripts.__file__).parent / "sql"
-ROWS = Path(__file__).parents[1] / "both_databases/database/frozen"
+ROWS = Path(__file__).parents[1] / "db/frozen"
 TABLE_SETS = (migrations.CORE, TABLES)
 _BEGIN = (
     f"-- Wait for any other migration.\nSELECT pg_catalog.pg_advisory_xact_lock({_LOCK})",

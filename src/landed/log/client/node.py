@@ -38,7 +38,7 @@ from landed.log.limits import Limits
 # many to open, and whether to reject the remaining requests. Requests are written in the same event
 # loop iteration, so a cancellation cannot occur between assigning and sending.
 #
-# Invariants (rules P12, P13), checked by tests/unit/log/client/test_assign.py:
+# Invariants (rules P12, P13), checked by tests/log/client/test_connection_assignment.py:
 #
 # 1. A connection carries one kind of request unless all slots are taken. ALONE never shares.
 # 2. A connection has at most ``depth`` pending requests, and takes none while it has ``bytes_max``

@@ -14,8 +14,8 @@ from msgspec import msgpack
 
 from landed.log.ids import AggregateKey, ClientId, EventId, UserId
 from landed.log.model import Batch, Event, FeedKind
-from tests.integration.audit import audit
 from tests.simulation.fleet.disk.expected_log import LogChange
+from tests.support.log_file_audit import audit
 
 _ENTRIES: Final = (
     "SELECT position, key, kind, entries.version, client, user, server_ms, body "

@@ -1,0 +1,223 @@
+"""Where a store's log is, when it is open, and what happens if it is restored or unreachable."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import sqlite3
+import sys
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import AsyncExitStack, asynccontextmanager, closing
+
+import pytest
+from psycopg.conninfo import conninfo_to_dict
+from sqlalchemy import create_engine, make_url
+from sqlalchemy.ext.asyncio import create_async_engine
+from sqlalchemy.orm import sessionmaker
+
+from landed import ConfigurationError, Key, KeyProblem, LandedError, Problem, Rejected
+from landed._internal.instrumentation import ignore_event
+from landed.aggregates.urls import default_log_url
+from landed.log import connect
+from landed.log.postgres.dsn import parse_dsn
+from landed.log.server.listener import serve
+from landed.testing import harness_sync
+from tests.aggregates.shop import Card, Shop, issue, redeem
+from tests.aggregates.test_commands import new_key, started
+from tests.support import forked
+from tests.support.internals import SystemClock
+from tests.support.logs_on_postgres import look_into
+from tests.support.sqlite import wal_url
+
+
+async def change(shop: Shop, command, cents: int) -> int:
+    return (await shop.store.execute(shop.cards["c"], command, cents, key=new_key())).state.cents
+
+
+# --- Opening the log
+
+
+def test_asyncpg_connect_args_are_translated_to_libpq_for_the_log():
+    arguments = {"ssl": True, "server_settings": {"role": "the shop"}, "statement_cache_size": 0}
+    engine = create_async_engine("postgresql+asyncpg://me@db/x", connect_args=arguments)
+    found = conninfo_to_dict(parse_dsn(default_log_url(engine)).conninfo)
+    assert (found["sslmode"], found["options"]) == ("verify-full", r"-c role=the\ shop")
+
+
+def test_asyncpgs_application_name_needs_no_options_which_pgbouncer_rejects():
+    arguments = {"server_settings": {"application_name": "the shop"}}
+    engine = create_async_engine("postgresql+asyncpg://me@db/x", connect_args=arguments)
+    found = conninfo_to_dict(parse_dsn(default_log_url(engine)).conninfo)
+    assert (found["application_name"], found.get("options")) == ("the shop", None)
+
+
+async def test_a_store_works_before_during_and_after_the_lifespan(tmp_path):
+    others = set(threading.enumerate())
+    async with started(f"sqlite:///{tmp_path}/log.sqlite") as shop:
+        assert await change(shop, issue, 5) == 5
+        (own,) = [one for one in {*threading.enumerate()} - others if one.name == "landed log"]
+        async with shop.landed.lifespan():
+            assert await change(shop, issue, 5) == 10
+            await asyncio.to_thread(own.join, 30)
+            assert not own.is_alive()
+            with pytest.raises(ConfigurationError, match=r"await store\.load"):
+                shop.store.load_sync(shop.cards["c"])
+            assert (await asyncio.to_thread(shop.store.load_sync, shop.cards["c"])).version == 2
+        assert shop.store.load_sync(shop.cards["c"]).state == Card(10)
+
+
+async def test_a_lifespan_nests_in_one_on_another_event_loop_unless_that_is_blocked(
+    tmp_path, monkeypatch
+):
+    async with started(f"sqlite:///{tmp_path}/log.sqlite") as shop:
+
+        async def view() -> int:
+            async with shop.landed.lifespan():
+                return await change(shop, issue, 5)
+
+        async with shop.landed.lifespan():
+            assert await view() == 5
+            assert await asyncio.to_thread(asyncio.run, view()) == 10
+            monkeypatch.setattr("landed.aggregates.shared_log._HOST_WAIT_S", 0.05)
+            with ThreadPoolExecutor(1) as pool, pytest.raises(ConfigurationError, match="blocked"):
+                pool.submit(asyncio.run, view()).result()
+            assert await change(shop, issue, 5) == 15
+        assert await asyncio.to_thread(asyncio.run, view()) == 20
+
+
+def test_each_harness_starts_with_an_empty_memory_log_and_unused_keys(tmp_path):
+    engine = create_engine(wal_url(tmp_path / "shop.db"))
+    shop = Shop("memory:", database=sessionmaker(engine))
+    for cents in 5, 7:
+        with engine.connect() as conn, harness_sync(shop.landed, conn):
+            card = shop.store.execute_sync(shop.cards["c"], issue, cents, key=Key.shared("k"))
+            assert (card.version, card.state) == (1, Card(cents))
+    shop.landed.close_sync()
+    engine.dispose()
+
+
+@pytest.mark.slow  # a read is retried until its deadline
+@pytest.mark.parametrize("is_served", [False, True])
+async def test_a_damaged_event_is_never_applied_and_is_named_in_the_log(
+    tmp_path, caplog, is_served
+):
+    url = f"sqlite:///{tmp_path}/log.sqlite"
+    async with started(url) as shop:
+        await change(shop, issue, 250)
+    with closing(sqlite3.connect(tmp_path / "log.sqlite")) as file, file:
+        file.execute("UPDATE entries SET body = CAST(replace(body, ':250', ':950') AS BLOB)")
+    async with AsyncExitStack() as stack:
+        if is_served:
+            url, _ = await stack.enter_async_context(served(url))
+        shop = await stack.enter_async_context(started(url))
+        card = shop.cards["c"]
+        uses = shop.store.load(card), shop.store.history(card), change(shop, redeem, 900)
+        for error in await asyncio.gather(*uses, return_exceptions=True):
+            assert isinstance(error, Problem)
+            assert (error.status, "The entry at position 2 of" in error.__notes__[0]) == (503, True)
+    assert caplog.text.count("is corrupt") >= len(uses)
+
+
+async def test_a_log_that_is_unreachable_at_first_use_is_a_retryable_problem(caplog):
+    async with started("postgresql://nobody@127.0.0.1:1/shop") as shop:
+        card = shop.cards["c"]
+        for call, kind in (
+            (change(shop, issue, 5), KeyProblem),
+            (shop.store.load(card), Problem),
+            (shop.store.history(card), Problem),
+            (shop.store.erase(card), Problem),
+        ):
+            with pytest.raises(Problem, match="temporarily_unavailable") as raised:
+                await call
+            assert (type(raised.value), raised.value.retryable) == (kind, True)
+    assert "127.0.0.1" in caplog.text
+
+
+async def test_a_log_that_is_partitioned_by_aggregate_id_suggests_routing_by_org_id():
+    async with started("memory:?num_shards=4096&routing_rule=aggregate_id") as shop:
+        with pytest.raises(LandedError, match="--routing-rule org_id"):
+            await change(shop, issue, 5)
+    async with started("memory:?num_shards=4096&routing_rule=org_id") as shop:
+        assert await change(shop, issue, 5) == 5
+
+
+DJANGO_TEST = """
+from django.test import TestCase
+from landed import Key, Landed
+from landed.aggregates import Store
+from tests.aggregates.shop import Card, evolve_card, issue
+
+store = Store(Landed("shop"))
+cards = store.aggregate("card", Card(), evolve_card)
+
+class Issuing(TestCase):
+    def test_issue(self):
+        assert store.execute_sync(cards["c"], issue, 5, key=Key.shared("1")).version == 1
+"""
+
+
+def test_djangos_test_runner_can_drop_the_database_of_the_log(postgres_url, tmp_path, request):
+    url = make_url(postgres_url)
+    database = {"ENGINE": "django.db.backends.postgresql", "NAME": url.database}
+    database |= {"USER": url.username, "HOST": url.host or "", "PORT": url.port or ""}
+    database["OPTIONS"] = dict(url.query)
+    settings = f"DATABASES = {{'default': {database!r}}}\nINSTALLED_APPS = ['landed.django']\n"
+    (tmp_path / "shop_settings.py").write_text(settings)
+    (tmp_path / "test_issuing.py").write_text(DJANGO_TEST)
+    command = [sys.executable, "-m", "django", "test", "--noinput", "test_issuing"]
+    environment = {
+        "DJANGO_SETTINGS_MODULE": "shop_settings",
+        "PYTHONPATH": str(request.config.rootpath),
+    }
+    done = forked.run(command, timeout=120, cwd=tmp_path, env=os.environ | environment)
+    assert (done.returncode, "Ran 1 test" in done.stderr) == (0, True), done.stderr
+
+
+# --- Restores
+
+
+async def assert_lost_deposit_is_forgotten(survivor: Shop, url: str, first_use: str) -> None:
+    """The survivor cached 1,000 cents at version 2. The restored log reaches version 2 with 0 cents."""
+    async with started(url) as other:
+        await change(other, redeem, 100)
+    if first_use == "read":
+        assert (await survivor.store.load(survivor.cards["c"])).state == Card(0)
+    with pytest.raises(Rejected, match="too_little"):
+        await change(survivor, redeem, 1000)
+    assert await change(survivor, issue, 7) == 7
+
+
+@pytest.mark.parametrize("first_use", ["write", "read"])
+@pytest.mark.parametrize("is_served", [False, True])
+async def test_a_running_replica_forgets_lost_events_after_postgres_is_restored_from_a_backup(
+    postgres_cluster, postgres_url, is_served, first_use
+):
+    async with started(postgres_url) as shop:
+        await change(shop, issue, 100)
+    with look_into(postgres_url) as connection:
+        name = connection.info.dbname
+    backup = postgres_cluster.create(name)
+    async with AsyncExitStack() as stack:
+        url = postgres_url
+        if is_served:
+            url, _ = await stack.enter_async_context(served(postgres_url))
+        survivor = await stack.enter_async_context(started(url))
+        await change(survivor, issue, 900)
+        postgres_cluster.execute(f'DROP DATABASE "{name}" WITH (FORCE)')
+        postgres_cluster.execute(f'ALTER DATABASE "{backup}" RENAME TO "{name}"')
+        with look_into(postgres_url) as connection:
+            connection.execute("UPDATE landed.landed_log SET restore_epoch = restore_epoch + 1")
+        await assert_lost_deposit_is_forgotten(survivor, postgres_url, first_use)
+
+
+@asynccontextmanager
+async def served(url: str, port: int = 0):
+    async with await connect(url) as log:
+        server = await serve(
+            log._engine, host="127.0.0.1", port=port, clock=SystemClock(), on_event=ignore_event
+        )
+        try:
+            yield f"landed://127.0.0.1:{server.port}", server.port
+        finally:
+            await server.close()

@@ -1,0 +1,326 @@
+"""The schema as SQL: ``landed migrate --sql``, Alembic, roles, and the frozen versions."""
+
+from __future__ import annotations
+
+import asyncio
+import re
+import sqlite3
+import subprocess
+import sys
+from contextlib import closing
+from uuid import uuid4
+
+import pytest
+from sqlalchemy import NullPool, create_engine, make_url, select
+
+from landed import ConfigurationError
+from landed.db.migrations import CORE
+from landed.testing import deliver, invariants, settle
+from tests.db.frozen.shop import Shop
+from tests.support import forked
+from tests.support.freeze_schema import ROWS, SQL, TABLE_SETS, states_of, use
+from tests.support.internals import IncompatibleStorageError, run
+from tests.support.pages import Page
+
+pytestmark = pytest.mark.slow
+
+CHANGED = (
+    "The tables differ from the stored SQL. Add a migration step and the SQL of a new version "
+    "(docs/operations/database.md)."
+)
+
+
+class Databases:
+    """Creates empty databases and roles, and uses the database's own tools on them."""
+
+    def __init__(self, folder, cluster):
+        self.folder, self.cluster = folder, cluster
+        self.dialect = "sqlite" if cluster is None else "postgresql"
+        self.names = []
+
+    def create(self):
+        if self.cluster is None:
+            return f"sqlite:///{self.folder}/{uuid4().hex}.db"
+        self.names.append(self.cluster.create())
+        return self.cluster.url(self.names[-1])
+
+    def role(self, prefix="app"):
+        name = f"{prefix}_{uuid4().hex}"
+        self.cluster.execute('CREATE ROLE "{}" LOGIN'.format(name.replace('"', '""')))
+        return name
+
+    def execute(self, url, script):
+        if self.cluster is None:
+            with closing(sqlite3.connect(make_url(url).database)) as conn:
+                conn.executescript(script)
+        else:
+            self._tool("psql", url, "--no-psqlrc", "--set=ON_ERROR_STOP=1", input=script)
+
+    def catalog(self, url):
+        """Return every definition, privilege and recorded version, without the names of Alembic."""
+        versions = "SELECT tables, version FROM landed_migrations ORDER BY 1, 2 DESC"
+        if self.cluster is None:
+            rows = query(url, "SELECT sql FROM sqlite_master WHERE tbl_name LIKE 'landed%'")
+            found = sorted(" ".join((sql or "").split()) for (sql,) in rows)
+        else:
+            dump = self._tool("pg_dump", url, "--schema-only", "--schema=landed")
+            found = [line for line in dump.splitlines() if not line.startswith(("--", "\\"))]
+            versions = versions.replace("landed_", "landed.landed_").replace(
+                "ORDER", "UNION SELECT part, number FROM landed.landed_schema ORDER"
+            )
+        return found, dict(reversed(query(url, versions)))
+
+    def dump(self, url):
+        """Return every definition and every row."""
+        if self.cluster is None:
+            with closing(sqlite3.connect(make_url(url).database)) as conn:
+                return list(conn.iterdump())
+        return [
+            line for line in self._tool("pg_dump", url).splitlines() if not line.startswith("\\")
+        ]
+
+    def _tool(self, name, url, *arguments, **options):
+        command = [self.cluster.binaries / name, url.replace("+psycopg", ""), *arguments]
+        done = subprocess.run(
+            command, capture_output=True, text=True, timeout=120, check=False, **options
+        )
+        assert (done.returncode, done.stderr) == (0, "")
+        return done.stdout
+
+
+@pytest.fixture(params=["sqlite", "postgres"])
+def databases(request, tmp_path):
+    cluster = request.getfixturevalue("postgres_cluster") if request.param == "postgres" else None
+    made = Databases(tmp_path, cluster)
+    yield made
+    for name in made.names:
+        cluster.drop(name)
+
+
+on_postgres = pytest.mark.parametrize("databases", ["postgres"], indirect=True)
+
+
+def query(url, statement):
+    with create_engine(url, poolclass=NullPool).connect() as conn:
+        return [tuple(row) for row in conn.exec_driver_sql(statement)]
+
+
+def as_role(url, role):
+    return url.replace("postgres@", f"{role}@")
+
+
+def migrated(databases, *options):
+    url = databases.create()
+    assert run(["migrate", "--database", url, *options]) == 0
+    return url
+
+
+def printed(capsys, *options):
+    capsys.readouterr()
+    assert run(["migrate", "--sql", *options]) == 0
+    return capsys.readouterr().out
+
+
+def start(url, **options):
+    async def enter():
+        shop = Shop(url, **options)
+        try:
+            shop.landed._resources.has_worker = False
+            async with shop.landed.lifespan():
+                pass
+        finally:
+            await shop.close()
+
+    asyncio.run(enter())
+
+
+# --- ``landed migrate --sql``
+
+
+def test_the_printed_schema_sql_creates_the_same_schema_as_the_migrate_command(databases, capsys):
+    role = [] if databases.cluster is None else ["--role", databases.role('A "b"; :c %s')]
+    script = printed(capsys, "--dialect", databases.dialect, *role)
+    first, second = databases.create(), databases.create()
+    databases.execute(first, script)
+    databases.execute(second, script)
+
+    assert databases.catalog(first) == databases.catalog(migrated(databases, *role)), CHANGED
+    meta = "landed_meta" if databases.cluster is None else "landed.landed_meta"
+    rows = [*query(first, f"SELECT * FROM {meta}"), *query(second, f"SELECT * FROM {meta}")]
+    secrets = {value for name, value in rows if name in ("installation", "digest_key")}
+    assert [len(bytes.fromhex(value)) for value in secrets] == [32] * 4
+
+
+@pytest.mark.parametrize(
+    ("options", "message"),
+    [
+        ("--sql", "needs --dialect"),
+        ("--sql --dialect sqlite --role shop", "SQLite has no roles"),
+        ("--sql --dialect sqlite --tables log", "no log tables on sqlite"),
+        ("--sql --dialect postgresql --role public", "is not a role"),
+        ("--sql --dialect postgresql --from 99", "Upgrade Landed"),
+        ("--sql --dialect postgresql --check", "cannot be combined"),
+        ("--sql --dialect postgresql --database sqlite:///x", "only one of"),
+        ("--database sqlite:///x --from 1", "only with --sql"),
+    ],
+)
+def test_the_migrate_command_rejects_an_option_that_does_not_apply(options, message, capsys):
+    assert run(["migrate", *options.split()]) == 2
+    output = capsys.readouterr()
+    assert (output.out, message in output.err) == ("", True)
+
+
+# --- Roles
+
+
+@on_postgres
+def test_the_printed_grants_suffice_to_run_the_application_and_allow_no_ddl(databases, capsys):
+    url, owner, role = databases.create(), databases.role("owner"), databases.role()
+    databases.execute(
+        url,
+        f"CREATE SCHEMA landed AUTHORIZATION {owner};"
+        f"ALTER DEFAULT PRIVILEGES FOR ROLE {owner} REVOKE EXECUTE ON FUNCTIONS FROM PUBLIC",
+    )
+    databases.execute(as_role(url, owner), printed(capsys, "--database", url, "--role", role))
+    shop = Shop(as_role(url, role), auto_migrate=True)
+    asyncio.run(use(shop))
+    assert {"charge paid", "pack paid", "shipped paid"} <= set(shop.calls)
+    for statement in (
+        "CREATE TABLE landed.mine ()",
+        "ALTER TABLE landed.landed_audit_log DISABLE TRIGGER USER",
+        "TRUNCATE landed.landed_effects",
+        "DELETE FROM landed.landed_audit_log",
+        "DELETE FROM landed.landed_migrations",
+    ):
+        with pytest.raises(Exception, match=r"permission denied|must be owner"):
+            query(as_role(url, role), statement)
+
+
+@on_postgres
+def test_the_error_for_a_role_without_ddl_rights_names_who_must_migrate(databases, capsys):
+    role = databases.role()
+    url = as_role(databases.create(), role)
+    fix = f"may not create or alter them. .* `landed migrate --sql --role {role}`"
+    with pytest.raises(IncompatibleStorageError, match=fix):
+        start(url, auto_migrate=True)
+    assert run(["migrate", "--database", url]) == 1
+    assert re.search(fix, capsys.readouterr().err)
+
+
+@on_postgres
+def test_the_error_for_a_role_without_grants_names_the_grant_command(databases, capsys):
+    role, url = databases.role(), migrated(databases)
+    fix = f"`landed migrate --database URL --role {role}`"
+    with pytest.raises(ConfigurationError, match=fix):
+        start(as_role(url, role), auto_migrate=True)
+    for command in (["incidents", "list"], ["migrate", "--check"]):
+        assert run([*command, "--database", as_role(url, role)]) == 2
+        assert fix in capsys.readouterr().err
+    assert run(["migrate", "--database", url, "--role", role]) == 0
+    start(as_role(url, role))
+    assert run(["migrate", "--database", as_role(url, role), "--role", databases.role()]) == 2
+    assert "Only the owner" in capsys.readouterr().err
+
+
+# --- Alembic
+
+_ENV = """
+from alembic import context
+from sqlalchemy import create_engine
+
+def migrate(**options):
+    context.configure(**options)
+    with context.begin_transaction():
+        context.run_migrations()
+
+url = context.config.get_main_option("sqlalchemy.url")
+if context.is_offline_mode():
+    migrate(url=url, literal_binds=True, dialect_opts={"paramstyle": "named"})
+else:
+    with create_engine(url).connect() as connection:
+        migrate(connection=connection)
+"""
+
+
+@pytest.mark.parametrize("is_offline", [False, True])
+def test_the_alembic_revision_in_the_schema_guide_creates_the_same_schema_as_the_migrate_command(
+    databases, is_offline, tmp_path
+):
+    page = Page("docs/operations/database.md")
+    revision = page.source("def upgrade")
+    if databases.cluster is None:
+        role, revision = [], re.sub(r'.*"log".*\n|, role="shop"', "", revision)
+    else:
+        role = ["--role", databases.role()]
+        revision = revision.replace('"shop"', repr(role[1]))
+    url = databases.create()
+    (tmp_path / "versions").mkdir()
+    (tmp_path / "versions/a.py").write_text(f"{revision}\nrevision, down_revision = 'a', None\n")
+    (tmp_path / "env.py").write_text(_ENV)
+    (tmp_path / "alembic.ini").write_text(
+        f"[alembic]\nscript_location = {tmp_path}\nsqlalchemy.url = {url}\n"
+    )
+    command = [sys.executable, "-m", "alembic", "upgrade", "head", *["--sql"] * is_offline]
+    done = forked.run(command, cwd=tmp_path, timeout=120)
+    assert done.returncode == 0, done.stderr
+    if is_offline:
+        databases.execute(url, done.stdout)
+    assert databases.catalog(url) == databases.catalog(migrated(databases, *role)), CHANGED
+
+
+# --- Frozen versions
+
+VERSIONS = range(1, CORE.newest + 1)
+
+
+def load_frozen(databases, version, *kinds):
+    url = databases.create()
+    files = [
+        path
+        for number in range(1, version + 1)
+        for path in sorted(SQL.glob(f"{number}.*.{databases.dialect}.sql"))
+    ]
+    files += [ROWS / f"{version}.{databases.dialect}{kind}.sql" for kind in ("", *kinds)]
+    databases.execute(url, "BEGIN;" + "".join(path.read_text() for path in files) + "COMMIT;")
+    assert run(["migrate", "--database", url]) == 0
+    return url
+
+
+@pytest.mark.parametrize("version", VERSIONS)
+def test_a_sql_dump_of_each_schema_version_with_rows_in_every_state_migrates_to_the_current_schema(
+    databases, version
+):
+    url = load_frozen(databases, version, ".synthetic")
+    assert databases.catalog(url) == databases.catalog(migrated(databases)), CHANGED
+    if version == CORE.newest:  # later versions may add tables and states
+        engine = create_engine(url, poolclass=NullPool)
+        if databases.cluster is None:
+            engine = engine.execution_options(schema_translate_map={"landed": None})
+        with engine.connect() as conn:
+            for table in [table for one in TABLE_SETS for table in one.metadata.tables.values()]:
+                rows = conn.execute(select(table)).mappings().all()
+                assert rows, table.name
+                assert set(states_of(table)) <= {pair for row in rows for pair in row.items()}
+
+
+@pytest.mark.parametrize("version", VERSIONS)
+async def test_migrating_a_saved_database_finishes_its_pending_work_and_repeats_no_finished_work(
+    databases, version, tmp_path
+):
+    url = load_frozen(databases, version)
+    # Loading the rows into another database looks like a restore, which would pause effects.
+    assert run(["restore", "--database", url, "--nothing-lost", "--reason", "move", "--yes"]) == 0
+    shop = Shop(url)
+    try:
+        for order in ("paid", "declined", "lost", "waiting"):
+            assert shop.order(order) == f"placed {order}"
+        await deliver(shop.landed, "hooks", "order.shipped", {"order": "paid"}, id="handled")
+        await settle(shop.landed)
+        assert sorted(shop.calls) == ["charge waiting", "pack waiting", "shipped waiting"]
+        invariants(shop.landed)
+        if shop.has_log:
+            for _ in ("before the retry", "after it"):
+                assert (await shop.store.load(shop.cards["gift"])).state.cents == 500
+                assert await shop.top_up("gift", 500) == 500
+    finally:
+        await shop.close()

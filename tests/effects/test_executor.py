@@ -1,0 +1,279 @@
+"""The executor starts, sends and ends attempts, also when a commit or the worker fails."""
+
+from __future__ import annotations
+
+import asyncio
+import math
+from collections import deque
+from dataclasses import replace
+
+import pytest
+from sqlalchemy.exc import OperationalError
+
+from landed import StorageError
+from landed.db.database import Database
+from landed.effects.loops import attempt_runner
+from landed.effects.loops.executor import Executor
+from landed.effects.rules.states import Ambiguous, EffectState, InFlight, NotExecuted, Success
+from landed.effects.store import attempts as ending
+from landed.effects.store.records import effect_queue
+from tests.support import manual_worker as workers
+from tests.support import work_records as worker_lives
+from tests.support.databases import on_postgres
+from tests.support.fake_api import fake_apis
+from tests.support.internals import SystemClock
+from tests.support.sample_app import until
+
+
+async def test_every_attempt_sends_the_stored_bytes_and_key(app_db):
+    with fake_apis(faults=deque(["status:429", "status:429"])) as far:
+        async with workers.acme(app_db, far) as acme:
+            effect_id = acme.ask("k1")
+            effect = await acme.settle(effect_id)
+            assert effect.state is EffectState.CONFIRMED
+            assert len(far.requests) == 3
+            assert {(key, body) for key, _, body in far.requests} == {
+                (str(effect.idempotency_key), effect.payload)
+            }
+
+
+@pytest.mark.parametrize(
+    ("result", "state"),
+    [
+        (Success(b"ok", api_ref="ch\0\ud800"), EffectState.CONFIRMED),
+        (Success(b"ok", code="2\x0000"), EffectState.CONFIRMED),
+        (Ambiguous("reset\0"), EffectState.UNKNOWN),
+        (Ambiguous("reset\ud800"), EffectState.UNKNOWN),
+        (NotExecuted(retry_after_s=math.inf), EffectState.RETRY),
+        (NotExecuted(retry_after_s=math.nan), EffectState.RETRY),
+        (NotExecuted(retry_after_s=1e20), EffectState.RETRY),
+        (InFlight(retry_after_s=1e20), EffectState.UNKNOWN),
+        (ValueError("\0\ud800"), EffectState.UNKNOWN),
+    ],
+)
+@on_postgres
+async def test_an_effects_outcome_is_stored_even_if_its_text_has_characters_that_the_database_rejects(
+    app_db, result, state
+):
+    async def send(_call):
+        if isinstance(result, ValueError):
+            raise result
+        return result
+
+    async with workers.acme(app_db, send=send) as acme:
+        effect_id = acme.ask("k1")
+        await acme.executor.run_once()
+        assert acme.see(effect_id).state is state
+        assert [row.ended_at is None for row in acme.attempts(effect_id)] == [False]
+
+
+async def _timeout(_call):
+    raise TimeoutError
+
+
+async def test_a_received_outcome_is_stored_although_the_worker_is_cancelled(app_db):
+    async def send(call):
+        return call.response(200, result=b"ok")
+
+    def cancel(_name, fields):
+        if (
+            fields.get("point") == "after_request"
+        ):  # the sender has returned, nothing is written yet
+            asyncio.current_task().cancel()
+
+    async with workers.acme(app_db, send=send, on_event=cancel) as acme:
+        effect_id = acme.ask("k1")
+        with pytest.raises(asyncio.CancelledError):
+            await acme.executor.run_once()
+        assert acme.see(effect_id).state is EffectState.CONFIRMED
+
+
+async def test_an_attempt_sends_nothing_if_the_commit_that_starts_it_has_an_unknown_result(
+    app_db, monkeypatch
+):
+    from landed._internal.errors import StorageError
+
+    real = Database.transact
+
+    async def transact(worker_context, work, **options):
+        if not options.get("by_key"):
+            return await real(worker_context, work, **options)
+        made = await real(worker_context, work)
+        if "Executor.load" in work.__qualname__:
+            raise StorageError("the connection broke", is_outcome_known=False)
+        return made
+
+    with fake_apis() as far:
+        async with workers.acme(app_db, far) as acme:
+            effect_id = acme.ask("k1")
+            monkeypatch.setattr(Database, "transact", transact)
+            with pytest.raises(StorageError):
+                await acme.executor.run_once()
+            monkeypatch.undo()
+            assert acme.hosts.room(100) == 8, "no place is kept for it"
+            await until(lambda: acme.see(effect_id).state is not EffectState.SENDING)
+            assert acme.see(effect_id).state is EffectState.RETRY, "it is known to be unsent"
+            assert far.requests == []
+            assert (await acme.settle(effect_id)).state is EffectState.CONFIRMED
+            assert far.effects == 1
+
+
+async def test_no_database_connection_is_held_while_an_effect_waits_for_its_response(app_db):
+    with fake_apis(fault="wait") as far:
+        async with workers.acme(app_db, far) as acme:
+            single = app_db.open(pool_size=1)
+            single.pool._max_overflow = 0
+            single.pool._timeout = 5
+            worker_context = replace(
+                acme.worker_context, database=Database(single, acme.worker_context.database.context)
+            )
+            executor = Executor(worker_context, worker_lives.API, acme.hosts)
+            effect_id = acme.ask("k1")
+            running = asyncio.ensure_future(executor.run_once())
+            await until(lambda: len(far.requests) == 1)
+            assert single.pool.checkedout() == 0
+            await worker_context.database.transact(lambda db: db.now_us())
+            far.gate.set()
+            await running
+            assert acme.see(effect_id).state is EffectState.CONFIRMED
+
+
+@on_postgres
+@pytest.mark.parametrize("off_s", [600.0, -600.0])
+async def test_a_workers_clock_affects_neither_leases_nor_due_times(app_db, off_s):
+    """On PostgreSQL; on SQLite every worker is on one machine and shares its clock."""
+
+    wrong = workers.Turned(int(SystemClock().wall_ms() + off_s * 1000))
+    async with workers.acme(app_db, clock=wrong) as acme:
+        acme.ask("k1")
+        queue = effect_queue(worker_lives.API)
+
+        def claim(db):
+            return worker_lives.claim(db, queue=queue, owner="w", limit=5, lease_us=60_000_000)
+
+        app_context = acme.worker_context.database.context
+        assert len(app_db.transact(lambda conn: claim(app_context.on(conn)))) == 1
+        assert app_db.transact(lambda conn: claim(app_context.on(conn))) == []
+        assert app_db.call(claim) == []
+
+
+async def test_crash_recovery_rechecks_that_an_attempt_is_overdue_before_abandoning_it(
+    app_db, monkeypatch
+):
+    """What it found overdue was resent meanwhile: the newer attempt is in time."""
+    async with workers.acme(app_db, send=workers.forever) as acme:
+        effect_id = acme.ask("k1")
+        app_db.call(worker_lives.begun, effect_id, acme.contract)
+        monkeypatch.setattr(ending, "overdue", lambda *_args, **_more: [effect_id])
+        assert await acme.rescuer.run_once() == 0
+        assert acme.see(effect_id).state is EffectState.SENDING
+
+
+# --- Attempts that start and end in one transaction
+
+
+MANY = 6
+
+
+def seen(acme, ids):
+    return [acme.see(effect_id) for effect_id in ids]
+
+
+@pytest.mark.parametrize("is_kept", [True, False])
+async def test_outcomes_are_stored_one_by_one_after_their_batch_commit_fails(
+    app_db, monkeypatch, is_kept
+):
+    real = Database.transact
+
+    async def transact(worker_context, work, **options):
+        if not options.get("by_key"):
+            return await real(worker_context, work, **options)
+        if "Attempts._write.<locals>" in work.__qualname__:
+            if is_kept:
+                await real(worker_context, work)
+            raise StorageError("the connection broke", is_outcome_known=False)
+        return await real(worker_context, work)
+
+    with fake_apis() as far:
+        async with workers.acme(app_db, far) as acme:
+            ids = acme.enqueue_many(f"k{n}" for n in range(MANY))
+            made = await acme.executor.take(MANY)
+            monkeypatch.setattr(Database, "transact", transact)
+            await asyncio.gather(*map(acme.executor.work, made))
+            monkeypatch.undo()
+            assert {effect.state for effect in seen(acme, ids)} == {EffectState.CONFIRMED}
+            rows = [acme.attempts(effect_id) for effect_id in ids]
+            assert [(r.outcome, r.late_outcome) for (r,) in rows] == [("success", None)] * MANY
+            assert far.effects == MANY
+
+
+class Away:
+    """A database that cannot store outcomes for a while."""
+
+    def __init__(self, monkeypatch, *, tries: int | None) -> None:
+        self.tries = 0
+        real = Database.transact
+
+        async def transact(worker_context, work, **options):
+            if not options.get("by_key"):
+                return await real(worker_context, work, **options)
+            is_end = "Attempts._write" in work.__qualname__
+            if is_end and (tries is None or self.tries < tries):
+                self.tries += 1
+                lost = OperationalError("COMMIT", {}, ConnectionRefusedError())
+                raise StorageError("the database failed", is_outcome_known=True) from lost
+            return await real(worker_context, work)
+
+        monkeypatch.setattr(Database, "transact", transact)
+        monkeypatch.setattr(attempt_runner, "_END_PAUSE_S", 0.0)
+
+
+async def test_a_success_confirms_an_effect_even_if_its_attempt_was_abandoned_and_the_batch_write_failed(
+    app_db, monkeypatch
+):
+    """Guards against mistaking the recovery's end of the attempt for this response."""
+
+    async def send(call):
+        return call.response(200, result=b"ok")
+
+    async def fails(*_):
+        raise StorageError("the connection broke", is_outcome_known=False)
+
+    monkeypatch.setattr(attempt_runner.Attempts, "_write", fails)
+    async with workers.acme(app_db, send=send, contract=worker_lives.NOTHING) as acme:
+        ids = acme.enqueue_many("ab")
+        made = await acme.executor.take(2)
+        acme.outdate(ids[0])
+        await acme.rescuer.run_once()
+        await asyncio.gather(*map(acme.executor.work, made))
+        assert {effect.state for effect in seen(acme, ids)} == {EffectState.CONFIRMED}
+        assert acme.attempts(ids[0])[0].late_outcome == "success"
+
+
+async def test_a_worker_keeps_received_effect_outcomes_during_a_database_outage_and_stores_them_afterwards(
+    app_db, monkeypatch
+):
+    """Without a lookup, a discarded response would leave the outcome permanently unknown."""
+    with fake_apis() as far:
+        async with workers.acme(app_db, far, contract=worker_lives.NOTHING) as acme:
+            ids = acme.enqueue_many(f"k{n}" for n in range(MANY))
+            away = Away(monkeypatch, tries=50)
+            await acme.executor.run_once()
+            assert away.tries == 50
+            assert {effect.state for effect in seen(acme, ids)} == {EffectState.CONFIRMED}
+
+
+async def test_a_stopping_worker_does_not_wait_for_an_unavailable_database(app_db, monkeypatch):
+    monkeypatch.setattr(attempt_runner, "SHUTDOWN_S", 0.0)
+    with fake_apis() as far:
+        async with workers.acme(app_db, far) as acme:
+            ids = acme.enqueue_many(f"k{n}" for n in range(MANY))
+            away = Away(monkeypatch, tries=None)
+            working = asyncio.create_task(acme.executor.run_once())
+            async with asyncio.timeout(60):
+                while away.tries < 20:
+                    await asyncio.sleep(0)
+                working.cancel()
+                await asyncio.gather(working, return_exceptions=True)
+            monkeypatch.undo()
+            assert {effect.state for effect in seen(acme, ids)} == {EffectState.SENDING}

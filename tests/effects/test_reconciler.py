@@ -1,0 +1,142 @@
+"""Only evidence resolves an unknown outcome, and resolving it never executes the effect twice."""
+
+from __future__ import annotations
+
+from collections import deque
+from dataclasses import replace
+
+import pytest
+
+from landed.effects.rules.states import EffectState, Inconclusive, Present
+from landed.effects.rules.transitions import OrderPolicy
+from landed.effects.store.records import effect_queue
+from landed.worker.store import claims
+from tests.support import manual_worker as workers
+from tests.support import work_records as worker_lives
+from tests.support.fake_api import fake_apis
+from tests.support.internals import tasks as task_rows
+
+RESEND_ONLY = replace(worker_lives.REPLAYS, lookup=None)
+
+
+@pytest.mark.parametrize("fault", ["drop", "lose"])
+async def test_without_key_or_lookup_the_effect_stays_unknown_and_opens_an_incident(app_db, fault):
+    with fake_apis(has_keys=False, faults=deque([fault])) as far:
+        async with workers.acme(app_db, far, contract=worker_lives.NOTHING) as acme:
+            effect_id = acme.ask("k1")
+            await acme.executor.run_once()
+            for _ in range(25):
+                await acme.reconciler.run_once()
+                await acme.executor.run_once()
+                await acme.rescuer.run_once()
+                app_db.call(claims.move, effect_id, queue="reconcile:acme", delay_us=0)
+            assert acme.see(effect_id).state is EffectState.UNKNOWN
+            assert acme.reviews() == [("unknown_outcome", "warning")]
+            assert len(far.requests) == 1
+            assert far.effects == (1 if fault == "lose" else 0)
+
+
+async def test_an_effect_is_not_resent_after_an_idempotency_key_conflict(app_db):
+    with fake_apis(fault="status:422") as far:
+        async with workers.acme(app_db, far, contract=RESEND_ONLY) as acme:
+            effect_id = acme.ask("k1")
+            effect = await acme.settle(effect_id)
+            assert (effect.state, effect.reason) == (EffectState.UNKNOWN, "key_conflict")
+            assert acme.reviews() == [("key_conflict", "critical")]
+            _due_now(app_db)
+            await acme.housekeeper.run_once()
+            await acme.reconciler.run_once()
+            assert len(far.requests) == 1
+
+
+@pytest.mark.parametrize(
+    ("found", "state"),
+    [
+        (Present(b"ok", api_ref="ch\0\ud800"), EffectState.CONFIRMED),
+        (Present("text"), EffectState.UNKNOWN),
+        (Inconclusive("\0\ud800"), EffectState.UNKNOWN),
+        (ValueError("\0\ud800"), EffectState.UNKNOWN),
+    ],
+)
+async def test_a_lookup_result_with_unstorable_characters_is_still_stored(app_db, found, state):
+    async def look(_effect, _contract):
+        if isinstance(found, ValueError):
+            raise found
+        return found
+
+    with fake_apis(faults=deque(["lose"])) as far:
+        async with workers.acme(app_db, far, contract=worker_lives.LOOKUP_ONLY) as acme:
+            acme.collect.run_lookup = look
+            effect_id = acme.ask("k1")
+            await acme.executor.run_once()
+            await acme.reconciler.run_once()
+            assert acme.see(effect_id).state is state
+            assert len(acme.questions(effect_id)) == 1
+
+
+async def test_an_effect_answered_with_202_accepted_opens_an_incident_if_no_result_comes_in_the_retry_window(
+    app_db,
+):
+    with fake_apis(faults=deque(["status:202"])) as far:
+        async with workers.acme(app_db, far) as acme:
+            effect_id = acme.ask("k1")
+            await acme.executor.run_once()
+            await acme.housekeeper.run_once()
+            assert acme.reviews() == []
+            acme.shift(effect_id, key_known_since=int(acme.contract.retry_window * 1e6) + 1)
+            await acme.housekeeper.run_once()
+            assert acme.reviews() == [("unknown_outcome", "warning")]
+            assert acme.see(effect_id).state is EffectState.ACCEPTED
+
+
+async def test_a_paused_api_gets_lookups_but_no_attempts(app_db):
+    from landed.worker.store import pauses
+
+    with fake_apis(faults=deque(["drop"])) as far:
+        async with workers.acme(app_db, far) as acme:
+            effect_id = acme.ask("k1")
+            await acme.executor.run_once()
+            queue = effect_queue(worker_lives.API)
+            app_db.call(pauses.pause, queue, by="ann", why="incident")
+            await acme.reconciler.run_once()
+            assert len(far.lookups) == 1
+            assert len(far.requests) == 1
+            assert acme.see(effect_id).state is EffectState.UNKNOWN
+
+
+# --- Order ------------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize(("fault", "state"), [("drop", "fenced"), ("lose", "confirmed")])
+async def test_a_lookup_resolves_an_older_effect_once_a_newer_version_passed_the_fence(
+    app_db, fault, state
+):
+    with fake_apis(has_fence=True, faults=deque([fault])) as far:
+        async with workers.acme(
+            app_db, far, contract=worker_lives.FENCED, policy=OrderPolicy.LATEST_WINS
+        ) as acme:
+            older = acme.ask("old", version=1)
+            await acme.executor.run_once()
+            newer = acme.ask("new", version=2)
+            await acme.executor.run_once()
+            assert acme.see(newer).state is EffectState.CONFIRMED
+            _due_now(app_db)
+            await acme.reconciler.run_once()
+            effect = acme.see(older)
+            assert (effect.state.value, effect.certainty) == (state, "proven")
+            assert far.values["i1"]["key"] == "new"
+            assert sum(key == str(effect.idempotency_key) for key, _, _ in far.requests) == 1
+
+
+# --- Deadlines --------------------------------------------------------------------------------
+
+
+def _due_now(db) -> None:
+    """Let all waiting work be due, as time would."""
+    db.transact(
+        lambda conn: conn.execute(
+            task_rows.update()
+            .where(task_rows.c.ready_at.is_not(None))
+            .values(ready_at=task_rows.c.ready_at - 10_000_000_000)
+        )
+    )

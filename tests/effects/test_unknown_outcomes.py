@@ -1,0 +1,339 @@
+"""Unknown outcomes in storage: late responses, lookups, operator actions, leases and recovery."""
+
+from __future__ import annotations
+
+from uuid import uuid4
+
+import pytest
+from sqlalchemy import select, update
+
+from landed.effects.rules.states import (
+    Absent,
+    Ambiguous,
+    EffectState,
+    Fenced,
+    Method,
+    NotExecuted,
+    NotSent,
+    Present,
+    RejectedByApi,
+    Success,
+)
+from landed.effects.store import attempts as beginning
+from landed.effects.store import attempts as ending
+from landed.effects.store import attempts as late_responses
+from landed.effects.store import lookups
+from landed.effects.store import records as effects
+from landed.effects.store.records import view
+from landed.ops import audit as actions
+from landed.ops.monitoring import invariants
+from landed.ops.triage import effect_actions
+from tests.support import manual_worker as workers
+from tests.support import work_records as worker_lives
+from tests.support.databases import on_postgres
+from tests.support.internals import (
+    ActionRejectedError,
+    all_tasks,
+    incidents,
+)
+from tests.support.internals import effects as effect_rows
+from tests.support.internals import tasks as task_rows
+
+
+@pytest.fixture(autouse=True)
+def _invariants_hold(app_db):
+    yield
+    with app_db.engine.connect() as conn:
+        assert invariants.check(app_db.on(conn)) == []
+
+
+def action():
+    return actions.Action(action_id=uuid4(), actor="ann", reason="ticket 7")
+
+
+def case(effect, contract=worker_lives.REPLAYS):
+    return effect_actions.EffectToChange(effect.effect_id, contract, worker_lives.DELAYS)
+
+
+def enqueue(db, key="k", contract=worker_lives.REPLAYS, **more):
+    return db.call(effects.request, worker_lives.intent(key, contract=contract, **more))
+
+
+def begin(db, requested, contract=worker_lives.REPLAYS):
+    return db.call(worker_lives.begun, requested.effect_id, contract)
+
+
+def end(db, begun, result, contract=worker_lives.REPLAYS, number=None, delays=worker_lives.DELAYS):
+    return db.call(
+        worker_lives.end_attempt, begun.effect, contract, result, delays=delays, attempt_no=number
+    )
+
+
+def abandon(db, begun):
+    def work(conn):
+        conn.execute(update(effect_rows).values(send_deadline=0))
+        effect = worker_lives.seen(conn, begun.effect.effect_id)
+        assert ending.overdue(db.on(conn), limit=9) == [effect.effect_id]
+        return ending.abandon(db.on(conn), effect, worker_lives.REPLAYS, delays=worker_lives.DELAYS)
+
+    return db.transact(work)
+
+
+def lookup(db, effect, result, contract=worker_lives.REPLAYS, method=Method.LOOKUP):
+    return db.transact(
+        lambda conn: lookups.record_lookup(
+            db.on(conn),
+            worker_lives.seen(conn, effect.effect_id),
+            contract,
+            result,
+            evidence=lookups.Evidence(method=method),
+            delays=worker_lives.DELAYS,
+        )
+    )
+
+
+def now(db, effect):
+    with db.engine.connect() as conn:
+        return worker_lives.seen(conn, effect.effect_id)
+
+
+def queues(db):
+    with db.engine.connect() as conn:
+        found = conn.execute(select(task_rows.c.queue).where(task_rows.c.queue != "alert"))
+        return found.scalars().all()
+
+
+@pytest.mark.parametrize("commits", ["late, retry", "late+retry", "retry+late"])
+def test_a_late_success_wins_over_a_failed_retry_however_their_commits_are_batched(app_db, commits):
+    outcomes = (Ambiguous("reset"), NotSent("refused"), RejectedByApi(b"no", "409"), Fenced("412"))
+    for number, outcome in enumerate(outcomes):
+        first = begin(app_db, enqueue(app_db, f"k{number}"))
+        abandon(app_db, first)
+        if is_final := isinstance(outcome, RejectedByApi | Fenced):
+            lookup(app_db, first.effect, Absent("quiescence"))  # wrongly
+        second = begin(app_db, first.effect)
+        finished = {
+            name: ending.FinishedAttempt(
+                begun.effect, worker_lives.REPLAYS, result, worker_lives.DELAYS, begun.attempt_no
+            )
+            for name, begun, result in (("late", first, Success(b"ok")), ("retry", second, outcome))
+        }
+        for names in commits.split(", "):
+            group = [finished[name] for name in names.split("+")]
+            app_db.call(ending.end_all, group)
+        effect = now(app_db, first.effect)
+        if is_final and commits == "retry+late":  # the failure was stored first
+            assert effect.is_contradicted
+        else:
+            assert (effect.state, effect.result, effect.certainty) == ("confirmed", b"ok", "proven")
+
+
+@pytest.mark.parametrize("order", [(1, 2), (2, 1)])
+def test_two_successes_open_an_incident_unless_the_api_deduplicates(app_db, order):
+    cases = {
+        "duplicate": (worker_lives.LOOKUP_ONLY, Success(b"ok")),
+        "deduplicated": (worker_lives.REPLAYS, Success(b"ok")),
+        "retry not sent": (worker_lives.LOOKUP_ONLY, NotSent("refused")),
+    }
+    keys = {}
+    for key, (contract, retried) in cases.items():
+        first = begin(app_db, enqueue(app_db, key, contract), contract)
+        keys[str(first.effect.effect_id)] = key
+        end(app_db, first, Ambiguous("no response in time"), contract)
+        lookup(app_db, first.effect, Absent("quiescence"), contract)  # wrongly
+        ends = {1: (first, Success(b"ok")), 2: (begin(app_db, first.effect, contract), retried)}
+        for number in (*order, 1):  # a late outcome may be stored twice
+            end(app_db, *ends[number], contract)
+        assert now(app_db, first.effect).state is EffectState.CONFIRMED
+    with app_db.engine.connect() as conn:
+        opened = [(keys[row["subject_id"]], row["kind"]) for row in worker_lives.open_reviews(conn)]
+    assert opened == [("duplicate", "duplicate")]
+
+
+@pytest.mark.parametrize(
+    "result", [RejectedByApi(b"no", "402"), Fenced("412"), NotExecuted(None, "429")]
+)
+def test_a_late_outcome_other_than_success_leaves_the_effect_unknown(app_db, result):
+    begun = begin(app_db, enqueue(app_db))
+    abandon(app_db, begun)
+    ended = end(app_db, begun, result)
+    assert (ended.state, ended.was_late) == (EffectState.UNKNOWN, True)
+    assert now(app_db, begun.effect).first_unknown_attempt == 1
+
+
+def test_a_late_success_after_mark_failed_is_an_incident(app_db):
+    begun = begin(app_db, enqueue(app_db))
+    abandon(app_db, begun)
+    app_db.call(
+        effect_actions.resolve_manually,
+        action(),
+        case(begun.effect),
+        has_acted=False,
+        evidence="statement",
+    )
+    parked = now(app_db, begun.effect)
+    assert (parked.state, parked.reason, parked.first_unknown_attempt) == (
+        EffectState.PARKED,
+        "marked_failed",
+        None,
+    )
+    assert queues(app_db) == []
+    end(app_db, begun, Success(b"ok", None, "200"))
+    after = now(app_db, begun.effect)
+    assert (after.state, after.is_contradicted) == (EffectState.PARKED, True)
+    with app_db.engine.connect() as conn:
+        opened = conn.execute(select(incidents.c.kind, incidents.c.severity)).all()
+        alerts = conn.execute(select(all_tasks.c.type).where(all_tasks.c.kind == "alert")).scalars()
+        assert alerts.all() == ["contradiction"]
+    assert sorted(map(tuple, opened)) == [
+        ("contradiction", "critical"),
+        ("marked_failed", "warning"),
+    ]
+    with pytest.raises(ActionRejectedError, match="proof that it was executed"):
+        app_db.call(effect_actions.requeue, action(), case(begun.effect))
+    app_db.call(effect_actions.reconcile, action(), case(begun.effect))
+    assert lookup(app_db, begun.effect, Present(b"ok")).state is EffectState.CONFIRMED
+
+
+def test_a_success_reported_for_a_rejected_effect_opens_an_incident_and_keeps_its_state(app_db):
+    effect = enqueue(app_db)
+    begun = begin(app_db, effect)
+    end(app_db, begun, RejectedByApi(b"no", "402"))
+    ended = end(app_db, begun, Success(b"ok", None, "200"), number=1)
+    assert ended.state is EffectState.REJECTED
+    assert now(app_db, begun.effect).is_contradicted
+    lookup(app_db, begun.effect, Present(b"x"))
+    with app_db.engine.connect() as conn:
+        assert sorted(conn.scalars(select(incidents.c.severity))) == ["critical", "warning"]
+
+
+def test_cancelling_an_unknown_effect_whose_api_has_no_tombstones_raises_and_suggests_manual_resolution(
+    app_db,
+):
+    effect = app_db.call(worker_lives.unknown_effect, "k")
+    with pytest.raises(ActionRejectedError, match="resolve the effect manually"):
+        app_db.call(effect_actions.cancel, action(), case(effect))
+
+
+@pytest.mark.parametrize(
+    ("result", "state"),
+    [
+        (NotSent("refused"), EffectState.CANCELLED),
+        (Success(b"", None, "200"), EffectState.CONFIRMED),
+    ],
+)
+def test_an_effect_cancelled_during_an_attempt_gets_its_state_from_that_attempts_outcome(
+    app_db, result, state
+):
+    begun = begin(app_db, enqueue(app_db))
+    app_db.call(effect_actions.cancel, action(), case(begun.effect))
+    assert now(app_db, begun.effect).state is EffectState.SENDING
+    end(app_db, begun, result)
+    assert now(app_db, begun.effect).state is state
+
+
+def test_an_operators_resolution_of_an_unknown_effect_needs_evidence_and_is_recorded_as_manual(
+    app_db,
+):
+    effect = app_db.call(worker_lives.unknown_effect, "k")
+    with pytest.raises(ActionRejectedError, match="other than the actor"):
+        app_db.call(
+            effect_actions.resolve_manually,
+            action(),
+            case(effect),
+            has_acted=True,
+            evidence="x",
+            approved_by="ann",
+        )
+    with pytest.raises(ActionRejectedError, match="needs evidence"):
+        app_db.call(
+            effect_actions.resolve_manually, action(), case(effect), has_acted=True, evidence=" "
+        )
+    app_db.call(
+        effect_actions.resolve_manually,
+        action(),
+        case(effect),
+        has_acted=True,
+        evidence="statement 12",
+    )
+    after = now(app_db, effect)
+    assert (after.state, after.certainty) == (EffectState.CONFIRMED, "manual")
+
+
+@pytest.mark.parametrize("verb", ["requeue", "cancel", "reconcile"])
+def test_operator_actions_are_rejected_for_a_terminal_effect(app_db, verb):
+    effect = app_db.call(worker_lives.confirmed, "k")
+    with pytest.raises(ActionRejectedError, match="it is confirmed"):
+        app_db.call(getattr(effect_actions, verb), action(), case(effect))
+
+
+def test_crash_recovery_with_a_stale_read_does_not_change_a_confirmed_effect(app_db):
+    begun = begin(app_db, enqueue(app_db))
+    stale = now(app_db, begun.effect)
+    end(app_db, begun, Success(b"ok", None, "200"))
+    before = now(app_db, begun.effect)
+    assert not app_db.call(ending.abandon, stale, worker_lives.REPLAYS, delays=worker_lives.DELAYS)
+    assert now(app_db, begun.effect) == before
+
+
+def test_a_lookup_result_from_before_a_resend_does_not_change_the_effect(app_db):
+    """Same state, other attempt: an absence found before the resend proves nothing after it."""
+    stale = app_db.call(worker_lives.unknown_effect, "k")
+    end(app_db, begin(app_db, stale), Ambiguous("reset again"))
+    before = now(app_db, stale)
+    assert (before.state, before.attempt_no) == (stale.state, 2)
+    app_db.call(
+        lookups.record_lookup,
+        stale,
+        worker_lives.REPLAYS,
+        Absent("expiry"),
+        evidence=lookups.Evidence(method=Method.LOOKUP),
+        delays=worker_lives.DELAYS,
+    )
+    assert now(app_db, stale) == before
+
+
+@on_postgres
+async def test_a_late_success_that_races_with_a_new_attempt_is_not_lost(app_db, monkeypatch):
+    async with workers.acme(app_db) as acme:
+        app_context, contract = acme.worker_context.database.context, acme.contract
+        effect_id = acme.ask("k")
+
+        def begin(worker):
+            return app_db.transact(
+                lambda c: beginning.begin(
+                    app_context.on(c), view(c, effect_id), contract, worker=worker
+                )
+            )
+
+        def end(effect, response, **which):
+            return app_db.call(
+                worker_lives.end_attempt,
+                effect,
+                contract,
+                response,
+                delays=worker_lives.DELAYS,
+                **which,
+            )
+
+        first = begin("w1")
+        acme.outdate(effect_id)
+        assert app_db.transact(
+            lambda c: ending.abandon(
+                app_context.on(c), view(c, effect_id), contract, delays=worker_lives.DELAYS
+            )
+        )
+        assert acme.see(effect_id).state is EffectState.UNKNOWN
+        begun = []
+
+        def view_and_then(conn, wanted):
+            found = view(conn, wanted)
+            if not begun:  # another worker, on another connection, right after the look
+                begun.append(begin("w2"))
+            return found
+
+        monkeypatch.setattr(late_responses, "view", view_and_then)
+        end(first.effect, Success(b"ok"), attempt_no=1)
+        assert acme.see(effect_id).has_late_success
+        end(begun[0].effect, Ambiguous("no answer"))
+        assert acme.see(effect_id).state is EffectState.CONFIRMED

@@ -1,0 +1,1 @@
+from tests.idempotency.conftest import make_shop, shop  # noqa: F401  # fixtures

@@ -1,0 +1,162 @@
+"""Processes that receive and are killed: a server that forks a new one for every request.
+
+One request a line on standard input, one response a line on standard output. Forking from a process
+that only imported limits each start to a few milliseconds; SIGKILL keeps it real.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import os
+import signal
+import subprocess
+import sys
+import traceback
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
+from typing import Any
+
+from sqlalchemy import event
+
+from landed.db.connection import AppContext
+from tests.support import forked
+from tests.support.databases import APP_NAME, DIGEST_KEY, AppDb
+from tests.support.deliveries import cloudevents, door
+from tests.support.lines import kill_with_children, next_line
+
+
+@contextmanager
+def receivers() -> Iterator[Receivers]:
+    """A server of lives; it ends with the block."""
+    process = forked.Popen(
+        [sys.executable, "-m", "tests.inbox.killed_receiver"],
+        stdin=subprocess.PIPE,
+        stdout=subprocess.PIPE,
+        text=True,
+    )
+    try:
+        yield Receivers(process)
+    finally:
+        assert process.stdin is not None
+        process.stdin.close()
+        try:
+            process.wait(60)
+        except subprocess.TimeoutExpired:
+            kill_with_children(process)
+            raise
+        assert process.stdout is not None
+        process.stdout.close()
+
+
+class Receivers:
+    """A client that requests new processes."""
+
+    def __init__(self, process: subprocess.Popen[str]) -> None:
+        self._process = process
+
+    def live(
+        self,
+        url: str,
+        events: list[dict[str, Any]],
+        *,
+        processes: int = 1,
+        at_once: bool = False,
+        **kill: Any,
+    ) -> list[dict[str, Any]]:
+        """Deliver events in new processes. Return each one's responses and the signal that killed it.
+
+        ``kill`` is ``point="before_receipt_commit"``, ``statement=3`` or ``commit="before"`` (or ``"after"``).
+        """
+        assert self._process.stdin is not None
+        assert self._process.stdout is not None
+        request = {"url": url, "events": events, "at_once": at_once, "kill": kill}
+        self._process.stdin.write(json.dumps([request] * processes) + "\n")
+        self._process.stdin.flush()
+        response: list[dict[str, Any]] = json.loads(next_line(self._process))
+        return response
+
+
+def main() -> None:
+    """Serve until standard input ends."""
+    for line in sys.stdin:
+        started = [_fork(request) for request in json.loads(line)]
+        results = []
+        for pid, reader in started:
+            with os.fdopen(reader) as pipe:
+                responses = [json.loads(reported) for reported in pipe]
+            _, status = os.waitpid(pid, 0)
+            results.append({"answers": responses, "signal": os.waitstatus_to_exitcode(status)})
+        print(json.dumps(results), flush=True)
+
+
+def _fork(request: Mapping[str, Any]) -> tuple[int, int]:
+    reader, writer = os.pipe()
+    pid = os.fork()
+    if pid:
+        os.close(writer)
+        return pid, reader
+    os.close(reader)
+    try:
+        asyncio.run(_live(request, writer))
+    except BaseException:
+        traceback.print_exc()  # os._exit would hide it
+        raise
+    finally:
+        os._exit(0 if sys.exception() is None else 1)
+
+
+async def _live(request: Mapping[str, Any], writer: int) -> None:
+    kill = request["kill"]
+
+    def on_event(name: str, fields: Mapping[str, object]) -> None:
+        if name == "crash_point" and fields["point"] == kill.get("point"):
+            os.kill(os.getpid(), signal.SIGKILL)
+
+    db = AppDb("", request["url"], AppContext(APP_NAME, DIGEST_KEY), None)  # type: ignore[arg-type]
+    async with door(db, cloudevents(), on_event=on_event) as at:
+        # What opens and beats is not what is killed here.
+        at.intake.verifier()
+        at.intake._start_maintenance = lambda: None  # type: ignore[method-assign]
+        _arm(at.runtime.engine, kill)
+
+        async def deliver(wanted: Mapping[str, Any]) -> None:
+            response = await at.post(at.cloudevent(**wanted))
+            reported = {
+                "status": response.status_code,
+                "disposition": response.headers.get("landed-disposition"),
+                "receipt": response.headers.get("landed-receipt"),
+            }
+            os.write(writer, json.dumps(reported).encode() + b"\n")
+
+        if request["at_once"]:
+            await asyncio.gather(*map(deliver, request["events"]))
+        else:
+            for wanted in request["events"]:
+                await deliver(wanted)
+
+
+def _arm(engine: Any, kill: Mapping[str, Any]) -> None:
+    left = kill.get("statement")
+
+    @event.listens_for(engine, "before_cursor_execute")
+    def _count(*_: object) -> None:
+        nonlocal left
+        if left is not None:
+            left -= 1
+            if left < 0:
+                os.kill(os.getpid(), signal.SIGKILL)
+
+    if "commit" in kill:
+        commit = engine.dialect.do_commit
+
+        def killed(connection: Any) -> None:
+            if kill["commit"] == "after":
+                commit(connection)
+            os.kill(os.getpid(), signal.SIGKILL)
+
+        engine.dialect.do_commit = killed
+
+
+if __name__ == "__main__":
+    main()

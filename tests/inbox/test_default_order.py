@@ -1,0 +1,206 @@
+"""Without ``order_by``, the webhooks about one object get their first attempts in order of receipt."""
+
+from __future__ import annotations
+
+import asyncio
+import hmac
+import json
+import time
+from base64 import b64encode
+from random import Random
+from typing import Any
+
+import pytest
+from sqlalchemy import update
+from sqlalchemy.ext.asyncio import AsyncSession
+from sqlalchemy.orm import Session
+
+from landed import Batch, ReceivedEvent
+from landed.db.tables import order_heads, tasks
+from landed.providers import CloudEvents, Stripe
+from tests.ops.test_replays import (  # noqa: F401  # fixtures
+    APPROVED,
+    SINCE,
+    Shop,
+    driver,
+    shop,
+    sync_and_async,
+)
+from tests.support.databases import on_postgres
+from tests.support.sample_app import SECRET, SampleApp, note
+
+# ruff: noqa: F811  # the imported fixtures
+
+
+def add_handlers(source: Any, *types: str, is_async: bool = False, **options: Any) -> None:
+    """Register a handler for each type. It writes the event's id, or fails if the event says so."""
+
+    def handle(event: ReceivedEvent, db: Session) -> None:
+        if event.object.get("fails"):
+            raise ValueError("a bug")
+        db.execute(note(event.id))
+
+    async def handle_async(event: ReceivedEvent, db: AsyncSession) -> None:
+        await db.run_sync(lambda session: handle(event, session))
+
+    for type in types:
+        source.on(type, name=type, **options)(handle_async if is_async else handle)
+
+
+async def pause(shop: Shop, name: str) -> str:
+    code, output = await shop.text("pause", "function", name, "--reason", "a test")
+    assert code == 0
+    return output
+
+
+@sync_and_async
+async def test_a_backlog_and_its_replay_keep_the_order_of_each_object(shop: Shop, driver):
+    types = "created", "updated", "deleted"
+    add_handlers(shop.stripe, *types, is_async=bool(driver))
+    rng = Random(1)
+    sent = [f"{rng.choice('abc')}{number}" for number in range(24)]
+    async with shop:
+        for id in sent:
+            await shop.deliver(rng.choice(types), {"id": id[0]}, id)
+        await shop.work()
+        await shop.json("replay", "stripe", *SINCE, *APPROVED)
+        await shop.work()
+    for name in "abc":
+        assert [id for id in shop.notes() if id[0] == name] == [
+            id for id in sent if id[0] == name
+        ] * 2
+    assert shop.db.count(order_heads) == 0
+
+
+async def test_the_events_of_one_delivery_keep_their_order(shop: Shop):
+    key = b"k" * 32
+    source = shop.landed.webhooks(CloudEvents(f"whsec_{b64encode(key).decode()}", name="acme"))
+    add_handlers(source, "created", "updated")
+    events = [
+        {"specversion": "1.0", "source": "s", "id": f"e{number}", "type": type, "data": {"id": 7}}
+        for number, type in enumerate(("updated", "updated", "created", "updated"))
+    ]
+    body = json.dumps(events).encode()
+    now_s = str(time.time_ns() // 10**9)
+    signature = b64encode(hmac.digest(key, f"msg.{now_s}.".encode() + body, "sha256")).decode()
+    headers = {
+        "webhook-id": "msg",
+        "webhook-timestamp": now_s,
+        "webhook-signature": f"v1,{signature}",
+        "content-type": "application/cloudevents-batch+json",
+    }
+    async with shop:
+        await pause(shop, "acme.created")
+        assert (await shop.http("POST", "/acme", content=body, headers=headers)).is_success
+        await shop.work()
+    assert shop.notes() == ["e0", "e1"]
+
+
+@pytest.mark.parametrize("retries", [0, 3])
+@pytest.mark.parametrize(("options", "handled"), [({}, ["second"]), ({"order_by": "{id}"}, [])])
+async def test_a_failed_event_steps_aside_unless_the_order_is_strict(
+    shop: Shop, retries, options, handled
+):
+    source = shop.landed.webhooks(Stripe(SECRET, name="acme"), **options)
+    add_handlers(source, "updated", retries=retries, backoff=600)
+    async with shop:
+        await source.receive(*source.provider.sign("updated", {"id": "a", "fails": True}, "first"))
+        await source.receive(*source.provider.sign("updated", {"id": "a"}, "second"))
+        await shop.work()
+    assert shop.notes() == handled
+
+
+@on_postgres
+@pytest.mark.parametrize("driver", ["postgresql+asyncpg"])
+async def test_an_overdue_event_steps_aside(shop: Shop):
+    add_handlers(shop.stripe, "updated", is_async=True)
+
+    @shop.stripe.on("created", timeout=0.3, backoff=600)
+    async def hang(event: ReceivedEvent, db: AsyncSession) -> None:
+        await asyncio.Event().wait()
+
+    async with shop:
+        await shop.deliver("created", {"id": "a"}, "first")
+        await shop.deliver("updated", {"id": "a"}, "second")
+        while not shop.notes() and not shop.db.count(tasks, tasks.c.attempts > 0):
+            await shop.retry()  # a timeout before the handler has started is no attempt
+    assert shop.notes() == ["second"]
+
+
+async def test_an_event_whose_handler_no_release_has_steps_aside(app_db):
+    old = SampleApp(app_db)
+    add_handlers(old.stripe, "updated")
+    rolled_back = SampleApp(app_db)
+    add_handlers(rolled_back.stripe, "created", "updated")
+    async with old, rolled_back:
+        await old.deliver("created", {"id": "a"}, "first")
+        await old.deliver("updated", {"id": "a"}, "second")
+        await old.work()
+        assert old.notes() == []
+        await old.retry()
+        assert old.notes() == ["second"]
+        # Once its incident is open, no event waits for that handler again.
+        await old.deliver("created", {"id": "b"}, "third")
+        await old.deliver("updated", {"id": "b"}, "fourth")
+        await old.work()
+    assert old.notes() == ["second", "fourth"]
+
+
+@on_postgres
+async def test_an_event_keeps_its_place_after_its_worker_has_died(shop: Shop):
+    keys = []
+
+    @shop.stripe.on("updated")
+    def updated(event: ReceivedEvent, db: Session) -> None:
+        keys.extend(row.order_key for row in shop.rows(tasks))
+
+    async with shop:
+        await shop.deliver("updated", {"id": "a"})
+        (stored,) = shop.rows(tasks)
+        lost = update(tasks).values(lease_token=stored.task_id, lease_until=1)
+        shop.db.transact(lambda conn: conn.execute(lost))
+        await shop.work()
+    assert keys == [stored.order_key] != [None]
+
+
+async def test_a_pause_holds_up_only_later_events_about_its_objects_and_says_so(shop: Shop):
+    add_handlers(shop.stripe, "created", "updated")
+    other = shop.landed.webhooks(Stripe(SECRET, name="acme"))
+    add_handlers(other, "updated")
+
+    @shop.stripe.on("created")
+    def sibling(event: ReceivedEvent, db: Session) -> None:
+        db.execute(note("same event"))
+
+    @shop.stripe.on("counted", batch=10)
+    def counted(events: Batch[ReceivedEvent], db: Session) -> None:
+        db.execute(note("batch"))
+
+    async with shop:
+        output = await pause(shop, "stripe.created")
+        await shop.deliver("created", {"id": "a"}, "paused")
+        await shop.deliver("updated", {"id": "a"}, "held")
+        await shop.deliver("counted", {"id": "a"}, "batch")
+        await shop.deliver("unsupported", {"id": "b"}, "quarantined")
+        await shop.deliver("updated", {"id": "b"}, "other_object")
+        await other.receive(*other.provider.sign("updated", {"id": "a"}, "other_source"))
+        await shop.work()
+        assert "holds up" not in await pause(shop, "stripe.counted")
+    assert sorted(shop.notes()) == ["batch", "other_object", "other_source", "same event"]
+    assert "for: stripe.paid, stripe.sibling, stripe.updated." in " ".join(output.split())
+
+
+@on_postgres
+@pytest.mark.parametrize(
+    ("options", "data"),
+    [({"order_by": None}, {"id": "a"}), ({}, {"id": None}), ({}, {"id": {}}), ({}, {"id": ""})],
+)
+async def test_nothing_waits_without_an_order_or_a_usable_id(shop: Shop, options, data):
+    source = shop.landed.webhooks(Stripe(SECRET, name="acme"), **options)
+    add_handlers(source, "created", "updated")
+    async with shop:
+        await pause(shop, "acme.created")
+        await source.receive(*source.provider.sign("created", data, "first"))
+        await source.receive(*source.provider.sign("updated", data, "second"))
+        await shop.work()
+    assert shop.notes() == ["second"]

@@ -1,0 +1,115 @@
+"""The options of a pool, and how `connect` parses a URL."""
+
+import asyncio
+import os
+from random import Random
+
+import pytest
+
+import landed.log
+from landed._internal.errors import ConfigurationError
+from landed.log.client.options import Consistency, PoolOptions
+from landed.log.client.pool import Pool
+from landed.log.factory import connect
+from tests.log.client.node import HostileNode, read, scene
+
+WRONG = [
+    {"addresses": []},
+    {"addresses": "a:1"},
+    {"addresses": ["a:1", "A:1"]},
+    {"addresses": ["a"]},
+    {"addresses": ["a:0"]},
+    {"addresses": ["a:65536"]},
+    {"addresses": ["a b:1"]},
+    {"addresses": ["[a]:1"]},
+    {"addresses": ["::1:80"]},
+    {"max_connections": 0},
+    {"max_connections": -1},
+    {"max_connections": 2.5},
+    {"max_connections": True},
+    {"max_concurrent_dials": 0},
+    {"pipeline_depth": 0},
+    {"acquire_timeout_s": 0},
+    {"connect_timeout_s": -1},
+    {"request_timeout_s": float("nan")},
+    {"request_timeout_s": float("inf")},
+    {"total_timeout_s": 0},
+    {"max_connection_age_s": 0},
+    {"idle_timeout_s": 30},
+    {"busy_retries": -1},
+    {"leader_search_timeout_s": -1},
+    {"max_request_bytes": 0},
+]
+
+
+@pytest.mark.parametrize("wrong", WRONG, ids=str)
+def test_invalid_pool_options_are_rejected_immediately(wrong):
+    with pytest.raises(ConfigurationError):
+        PoolOptions(**({"addresses": ["a:1"]} | wrong))
+
+
+@pytest.mark.parametrize(
+    "url",
+    [
+        "",
+        "memory",
+        "file:///x",
+        "mysql://x",
+        "landed+tls://a:1?tls_ca=no-such-file&busy_retries=many",
+        "landed+unix://relative",
+        "memory://x",
+        "sqlite:x",
+        "sqlite:///",
+        "landed:a:1",
+        "landed://",
+        "landed://a:1/b",
+        "landed://user@a:1",
+        "landed://a:x",
+        "landed://a:1?no_such_option=1",
+        "landed://a:1?busy_retries=many",
+        "landed://a:1?address_translator=f",
+        "landed://a:1?addresses=b:1",
+        "landed://a:1?busy_retries",
+        "memory:?no_such_limit=1",
+    ],
+)
+async def test_connecting_to_an_invalid_log_url_raises_a_configuration_error(url):
+    with pytest.raises(ConfigurationError) as raised:
+        await connect(url)
+    assert str(raised.value)
+
+
+async def test_connect_takes_nodes_and_pool_options_from_the_url_and_keyword_arguments_override_them():
+    url = "landed://A,b:1?request_timeout_s=2.5&busy_retries=0&consistency=leader_strict"
+    pool = await connect(url, max_connections=3, busy_retries=1)
+    assert isinstance(pool, Pool)
+    options = pool.options
+    assert options.addresses == ("a:10000", "b:1")
+    assert (options.request_timeout_s, options.max_connections) == (2.5, 3)
+    assert (options.busy_retries, options.consistency) == (1, Consistency.LEADER_STRICT)
+    await pool.close()
+
+
+@pytest.mark.real_loop
+async def test_a_pool_raises_when_used_from_another_event_loop():
+    pool = Pool(PoolOptions(addresses=["127.0.0.1:1"]), jitter=Random(1))
+    with pytest.raises(landed.log.NotSentError):
+        await pool.read(read())
+
+    def elsewhere():
+        with pytest.raises(ConfigurationError):
+            asyncio.run(pool.read(read()))
+
+    await asyncio.to_thread(elsewhere)
+    await pool.close()
+
+
+async def test_a_pool_raises_when_used_from_another_process(monkeypatch):
+    node = HostileNode()
+    async with scene(node) as pool:
+        await pool.read(read())
+        with monkeypatch.context() as forked:
+            forked.setattr(os, "getpid", lambda: -1)
+            with pytest.raises(ConfigurationError):
+                await pool.read(read())
+        assert len(node.frames) == 1

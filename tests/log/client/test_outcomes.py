@@ -1,0 +1,289 @@
+"""What a failure means on one node: not sent, rejected, or unknown."""
+
+import asyncio
+
+import pytest
+
+from landed._internal.errors import LandedError, Outcome, OutcomeUnknownError, RetryAction
+from landed.log.errors import (
+    BusyError,
+    ConnectionLostError,
+    ConnectTimeoutError,
+    LocalProtocolError,
+    LogRejectedError,
+    MalformedWriteError,
+    NodeFailedError,
+    PoolExhaustedError,
+    ReadTimeoutError,
+    RemoteProtocolError,
+    RequestTooLargeError,
+)
+from landed.log.model import Appended, Delete, DeletePart, Trim, Write
+from landed.log.protocol.codes import TABLE, CodeClass
+from landed.log.protocol.messages import CLIENT_VERSIONS
+from tests.log.client.node import (
+    CLIENT,
+    HostileNode,
+    after,
+    deaf,
+    drip,
+    error,
+    farewell,
+    fin,
+    garbage,
+    half_close,
+    key,
+    no_correlation,
+    now,
+    oversize,
+    read,
+    rst,
+    scene,
+    silence,
+    stats,
+    truncate,
+    undecodable,
+    until,
+    value_of,
+    write,
+    wrong_correlation,
+    wrong_type,
+)
+
+HANG_UPS = {
+    "read whole, then closed": (fin(), "eof"),
+    "read whole, then reset": (rst(), "reset"),
+    "read whole, then silent": (silence(), "timeout"),
+    "half a header, then closed": (truncate(9, fin()), "eof"),
+    "half a body, then half closed": (truncate(-6, half_close()), "eof"),
+    "another's correlation id": (wrong_correlation(), "protocol"),
+    "no correlation id": (no_correlation(), "protocol"),
+    "a page in response to a write": (wrong_type(), "protocol"),
+    "too large": (oversize(2**31), "protocol"),
+    "undecodable": (undecodable(), "protocol"),
+    "garbage": (garbage(40), "protocol"),
+}
+
+
+@pytest.mark.parametrize("name", HANG_UPS)
+async def test_a_write_without_a_valid_response_is_unknown_and_never_resent(name):
+    step, reason = HANG_UPS[name]
+    node = HostileNode(script=[[step]])
+    other = HostileNode("b")
+    async with scene(node, other, request_timeout_s=3.0) as pool:
+        began = now()
+        with pytest.raises(OutcomeUnknownError) as raised:
+            await pool.write(write())
+        unknown = raised.value
+        assert (unknown.reason, unknown.outcome) == (reason, Outcome.UNKNOWN)
+        assert (unknown.retry_action, unknown.attempts, unknown.served_by) == (
+            RetryAction.HOLD,
+            1,
+            node.address,
+        )
+        assert (now() - began == pytest.approx(3.0, abs=0.01)) is (reason == "timeout")
+        assert isinstance(unknown.__cause__, RemoteProtocolError) is (reason == "protocol")
+        await until(lambda: not node.up)
+        assert node.writes + other.writes == 1
+        assert await pool.write(write(2)) == Appended((1,))
+        assert [frame.connection for frame in node.frames] == [0, 1]
+
+
+@pytest.mark.parametrize(
+    ("step", "kind"),
+    [
+        (fin(), ConnectionLostError),
+        (rst(), ConnectionLostError),
+        (silence(), ReadTimeoutError),
+        (wrong_correlation(), RemoteProtocolError),
+        (oversize(2**31), RemoteProtocolError),
+    ],
+)
+async def test_a_failed_read_raises_the_error_for_its_cause_and_names_the_node(step, kind):
+    node = HostileNode(script=[[step]])
+    async with scene(node, request_timeout_s=3.0) as pool:
+        with pytest.raises(kind) as raised:
+            await pool.read(read(1))
+        assert raised.value.served_by == node.address
+        assert value_of(await pool.read(read(2))) == b"2"
+
+
+@pytest.mark.parametrize(
+    "change",
+    [
+        lambda pool: pool.trim(Trim(key(1), 2, CLIENT)),
+        lambda pool: pool.delete(Delete(CLIENT, (DeletePart(key(1), None, True, False),))),
+    ],
+)
+async def test_a_trim_or_delete_has_an_unknown_outcome_when_the_connection_closes_before_the_response(
+    change,
+):
+    node = HostileNode(script=[[fin()]])
+    async with scene(node) as pool:
+        with pytest.raises(OutcomeUnknownError):
+            await change(pool)
+        assert await change(pool) is None
+        assert len(node.frames) == 2
+
+
+async def test_a_write_times_out_on_schedule_even_while_its_response_is_slowly_arriving():
+    node = HostileNode(script=[[drip(0.1)]])
+    async with scene(node, request_timeout_s=0.5) as pool:
+        began = now()
+        with pytest.raises(OutcomeUnknownError) as raised:
+            await pool.write(write())
+        assert raised.value.reason == "timeout"
+        assert now() - began == pytest.approx(0.5, abs=0.05)
+        assert stats(pool).discards == {} or stats(pool).discards == {"timeout": 1}
+
+
+@pytest.mark.parametrize("code", [2007, 2008, 2029, 2026, 2028, 3002, 3003, 4004, 4005, 2999, 77])
+async def test_a_flush_failure_or_unrecognized_error_code_makes_a_write_unknown_but_keeps_the_connection(
+    code,
+):
+    node = HostileNode(script=[[error(code)]])
+    async with scene(node) as pool:
+        with pytest.raises(OutcomeUnknownError) as raised:
+            await pool.write(write())
+        assert (raised.value.reason, raised.value.code) == ("server", code)
+        await pool.write(write(2))
+        assert [frame.connection for frame in node.frames] == [0, 0]
+
+
+async def test_a_write_that_the_node_could_not_decode_is_reported_as_rejected():
+    node = HostileNode(script=[[farewell()]])
+    async with scene(node) as pool:
+        with pytest.raises(LogRejectedError) as raised:
+            await pool.write(write())
+        assert raised.value.outcome is Outcome.REJECTED
+        await until(lambda: not node.up)
+        await pool.write(write(2))
+        assert [frame.connection for frame in node.frames] == [0, 1]
+
+
+async def test_the_pool_rejects_an_invalid_write_without_opening_a_connection():
+    node = HostileNode()
+    async with scene(node, max_request_bytes=1_000) as pool:
+        twice = Write(CLIENT, write().parts * 2)
+        rejected = {
+            RequestTooLargeError: write(value=b"x" * 1_000),
+            MalformedWriteError: write()._replace(parts=()),
+            LocalProtocolError: twice,
+        }
+        for kind, bad in rejected.items():
+            with pytest.raises(kind) as raised:
+                await pool.write(bad)
+            assert raised.value.outcome is Outcome.NOT_SENT
+        with pytest.raises(MalformedWriteError):
+            await pool.write(Write.to(key(1), [], client_id=CLIENT, expected_version=None))
+        assert node.lines == []
+
+
+@pytest.mark.parametrize("step", [fin(), rst()])
+async def test_a_write_on_an_immediately_closed_connection_raises_not_sent_only_if_the_node_never_saw_it(
+    step,
+):
+    outcomes = set()
+    for delay_ms in range(40):
+        node = HostileNode(greeting=after(delay_ms / 20_000, step))
+        async with scene(node) as pool:
+            (end,) = await asyncio.gather(pool.write(write()), return_exceptions=True)
+            outcome = end.outcome if isinstance(end, LandedError) else end
+            outcomes.add(outcome)
+            await until(lambda node=node: not node.up)
+            if outcome is Outcome.NOT_SENT:
+                assert (node.writes, end.attempts) == (0, 0)
+            else:
+                assert node.writes <= 1
+            assert len(node.lines) <= 2
+    assert outcomes == {Outcome.NOT_SENT, Outcome.UNKNOWN, Appended((1,))}
+
+
+async def test_the_pool_fails_over_from_a_node_that_closes_every_connection():
+    node = HostileNode(greeting=fin())
+    other = HostileNode("b")
+    async with scene(node, other, max_connections=1) as pool:
+        assert await pool.write(write()) == Appended((1,))
+        assert (node.frames, other.writes, len(node.lines)) == ([], 1, len(CLIENT_VERSIONS))
+
+
+async def test_a_cancelled_connection_attempt_frees_pool_capacity_and_does_not_open_the_circuit_breaker():
+    node = HostileNode()
+    async with scene(node, max_connections=1) as pool:
+        with deaf("a"):
+            waiter = asyncio.create_task(pool.write(write(1)))
+            await until(lambda: pool.stats() and stats(pool).dialling)
+            waiter.cancel()
+            with pytest.raises(asyncio.CancelledError):
+                await waiter
+            await until(lambda: not stats(pool).dialling)
+        assert stats(pool).breaker.value == "closed"
+        assert await pool.write(write(2)) == Appended((1,))
+        assert len(node.frames) == 1
+
+
+@pytest.mark.parametrize(
+    ("limit", "kind"),
+    [
+        ("dial", ConnectTimeoutError),
+        ("wait", PoolExhaustedError),
+        ("response", OutcomeUnknownError),
+    ],
+)
+async def test_a_timeout_raises_a_different_error_while_connecting_queued_or_awaiting_the_response(
+    limit, kind
+):
+    node = HostileNode(default=silence())
+    async with scene(node, max_connections=1, pipeline_depth=1) as pool:
+        began = now()
+        if limit == "dial":
+            with deaf("a"), pytest.raises(kind):
+                await pool.write(write(), timeout_s=1.0)
+        elif limit == "wait":
+            holder = asyncio.create_task(pool.write(write(), timeout_s=3.0))
+            await until(lambda: node.frames)
+            began = now()
+            with pytest.raises(kind):
+                await pool.write(write(), timeout_s=1.0)
+            with pytest.raises(OutcomeUnknownError):
+                await holder
+            began += 2.0
+        else:
+            with pytest.raises(kind):
+                await pool.write(write(), timeout_s=1.0)
+        assert now() - began == pytest.approx(1.0, abs=0.01)
+
+
+@pytest.mark.parametrize("code", [*TABLE, 12_345])
+async def test_a_nodes_error_code_decides_if_a_writes_outcome_is_unknown_but_always_rejects_a_read(
+    code,
+):
+    node = HostileNode(default=error(code))
+    async with scene(node, busy_retries=0) as pool:
+        with pytest.raises(Exception) as raised:
+            await pool.write(write())
+        change = raised.value
+        cls = TABLE[code].cls if code in TABLE else CodeClass.UNKNOWN
+        is_unknown = cls in {CodeClass.UNKNOWN, CodeClass.READ_SIDE}
+        assert isinstance(change, OutcomeUnknownError) is is_unknown
+        if change.outcome is not Outcome.NOT_SENT:  # not leader: nothing reached one
+            assert (change.outcome is Outcome.UNKNOWN) is is_unknown
+        with pytest.raises(LogRejectedError) as rejected:
+            await pool.read(read())
+        assert rejected.value.outcome is Outcome.REJECTED
+        assert rejected.value.code == code or isinstance(
+            rejected.value, NodeFailedError | BusyError
+        )
+        assert node.up == 1
+
+
+async def test_a_write_whose_timeout_expired_while_the_event_loop_was_blocked_is_not_sent():
+    node = HostileNode()
+    async with scene(node) as pool:
+        await pool.read(read())
+        late = asyncio.create_task(pool.write(write(), timeout_s=0.5))
+        await asyncio.sleep(0)
+        asyncio.get_running_loop()._now += 1.0
+        with pytest.raises(PoolExhaustedError):
+            await late
+        assert node.writes == 0

@@ -1,0 +1,299 @@
+"""Which node a request goes to: the walk, redirects, busy nodes, the guess at the leader."""
+
+import asyncio
+from random import Random
+
+import pytest
+
+from landed._internal.errors import LandedError, Outcome, OutcomeUnknownError
+from landed.log.client.base import for_decisions
+from landed.log.client.node import BreakerState
+from landed.log.client.options import Consistency, parse_address
+from landed.log.client.pool import DISCOVERED_MAX, VISITS_MAX, AddressBook, LeaderSearch
+from landed.log.errors import (
+    BusyError,
+    ConnectFailedError,
+    ConnectionLostError,
+    LeaderNotFoundError,
+    NoFeedError,
+    PoolUnavailableError,
+)
+from landed.log.model import Appended, FeedRead
+from landed.log.protocol.messages import Identified
+from tests.log.client.node import (
+    HostileNode,
+    after,
+    error,
+    farewell,
+    fin,
+    half_close,
+    now,
+    pool_of,
+    read,
+    reply,
+    rst,
+    running,
+    scene,
+    silence,
+    stats,
+    until,
+    value_of,
+    write,
+)
+
+
+def redirect(node, code=2011):
+    return error(code, leader_address=node if isinstance(node, str) else node.address)
+
+
+# --- the walk -------------------------------------------------------------------------------------
+
+
+async def test_the_pool_follows_a_redirect_to_the_leader_and_sends_later_writes_there():
+    b = HostileNode("b")
+    a = HostileNode("a", default=redirect(b))
+    async with running(a, b), pool_of(a) as pool:
+        assert await pool.write(write(1)) == Appended((1,))
+        assert (a.writes, b.writes) == (1, 1)
+        assert a.frames[0].correlation != b.frames[0].correlation
+        assert a.frames[0].request == b.frames[0].request
+        await pool.write(write(2))
+        assert (a.writes, b.writes) == (1, 2)
+        assert [(n.idle, n.discards) for n in pool.stats().values()] == [(1, {}), (1, {})]
+
+
+async def test_the_leader_not_found_error_lists_every_node_when_all_are_unreachable():
+    async with pool_of("a:1", "b:2") as pool:
+        with pytest.raises(LeaderNotFoundError) as raised:
+            await pool.write(write())
+        assert [address for address, _error in raised.value.tried] == ["a:1", "b:2"]
+        assert raised.value.__cause__ is raised.value.tried[1][1]
+        assert isinstance(raised.value.__cause__, ConnectFailedError)
+        assert (raised.value.outcome, raised.value.attempts) == (Outcome.NOT_SENT, 0)
+
+
+async def test_a_write_is_not_resent_to_another_node_after_a_connection_reset():
+    a, b = HostileNode("a", default=rst()), HostileNode("b")
+    async with scene(a, b) as pool:
+        with pytest.raises(OutcomeUnknownError):
+            await pool.write(write())
+        assert (a.writes, b.lines) == (1, [])
+
+
+async def test_a_write_is_not_sent_to_another_node_after_a_redirect_and_a_timeout():
+    b, c = HostileNode("b", default=silence()), HostileNode("c")
+    a = HostileNode("a", default=redirect(b))
+    async with scene(a, b, c, request_timeout_s=1.0) as pool:
+        with pytest.raises(OutcomeUnknownError) as raised:
+            await pool.write(write())
+        assert (raised.value.reason, raised.value.served_by) == ("timeout", b.address)
+        assert (a.writes, b.writes, c.lines) == (1, 1, [])
+
+
+async def test_a_write_waits_for_a_cluster_leader_only_if_a_leader_search_timeout_is_set():
+    def until_it_leads(line, received):
+        is_leading = line.node.name == "b" and now() >= line.node.leads_at
+        (reply() if is_leading else error(2011))(line, received)
+
+    a, b = (HostileNode(name, default=until_it_leads) for name in "ab")
+    b.leads_at = now() + 0.7
+    async with running(a, b):
+        async with pool_of(a, b) as hasty:
+            with pytest.raises(LeaderNotFoundError):
+                await hasty.write(write())
+            assert (a.writes, b.writes) == (1, 1)
+        async with pool_of(a, b, leader_search_timeout_s=2.0) as patient:
+            assert await patient.write(write()) == Appended((1,))
+        assert a.writes < 20
+
+
+async def test_no_connection_is_attempted_when_every_node_failed_recently():
+    async with pool_of("a:1", "b:2") as pool:
+        with pytest.raises(LeaderNotFoundError):
+            await pool.write(write())
+        dials = [node.dials for node in pool.stats().values()]
+        with pytest.raises(PoolUnavailableError) as raised:
+            await pool.write(write())
+        assert raised.value.outcome is Outcome.NOT_SENT
+        assert [node.dials for node in pool.stats().values()] == dials == [1, 1]
+
+
+async def test_refused_connections_open_the_circuit_breaker_which_later_allows_one_trial_connection():
+    async with pool_of("a:10000", max_concurrent_dials=4, pipeline_depth=1) as pool:
+        calls = [pool.write(write(n)) for n in range(50)]
+        began = now()
+        failures = await asyncio.gather(*calls, return_exceptions=True)
+        assert {failure.outcome for failure in failures} == {Outcome.NOT_SENT}
+        assert now() - began < 0.01
+        assert stats(pool).dials <= 4
+        assert stats(pool).breaker is BreakerState.OPEN
+        await asyncio.sleep(2.0)
+        assert stats(pool).breaker is BreakerState.TRIAL
+        dials = stats(pool).dials
+        await asyncio.gather(*(pool.write(write(n)) for n in range(50)), return_exceptions=True)
+        assert stats(pool).dials == dials + 1
+        await asyncio.sleep(2.0)
+        node = HostileNode()
+        async with running(node):
+            assert await pool.write(write()) == Appended((1,))
+            assert stats(pool).breaker is BreakerState.CLOSED
+
+
+async def test_a_redirect_to_an_invalid_address_falls_back_to_the_next_known_node():
+    b = HostileNode("b")
+    a = HostileNode("a", default=redirect("no address at all"))
+    async with scene(a, b) as pool:
+        assert await pool.write(write()) == Appended((1,))
+
+
+def test_following_redirects_always_terminates():
+    addresses = [parse_address(f"{name}:1") for name in "abc"]
+    for seed in range(500):
+        rng = Random(seed)
+        book = AddressBook(addresses[: rng.randint(1, 3)])
+        walk = LeaderSearch(book, book.leader)
+        visits = []
+        address = walk.first
+        while address is not None:
+            visits.append(address)
+            if rng.random() < 0.7:
+                walk.redirected(parse_address(f"n{rng.randint(0, 5)}:1"))
+            else:
+                book.demote(address)
+            address = walk.next()
+        assert max(visits.count(address) for address in visits) <= VISITS_MAX
+        assert len(visits) <= 2 * len(book.known) + 1
+        assert set(book.known) >= set(visits)
+
+
+async def test_redirects_to_new_addresses_do_not_grow_memory():
+    ports = iter(range(1, 10_000))
+
+    def elsewhere(line, received):
+        redirect(f"nowhere:{next(ports)}")(line, received)
+
+    a = HostileNode("a", default=elsewhere)
+    async with scene(a, breaker_cooldown_s=0.01) as pool:
+        for _ in range(50):
+            with pytest.raises(LeaderNotFoundError):
+                await pool.write(write())
+            await asyncio.sleep(0.02)
+        assert next(ports) > 50
+        assert len(pool.stats()) <= 1 + DISCOVERED_MAX + 1
+
+
+def test_a_late_success_from_the_old_leader_does_not_override_a_newer_redirect():
+    a, b = parse_address("a:1"), parse_address("b:1")
+    book = AddressBook([a, b])
+    book.redirected(b)
+    book.confirmed(a, guess=a)
+    assert book.leader == b
+    book.demote(a)
+    assert book.leader == b
+    book.demote(b)
+    assert book.leader == a
+
+
+# --- busy -----------------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize("code", [2012, 11000])
+async def test_the_pool_retries_a_write_on_a_busy_node_instead_of_trying_another_node(code):
+    a = HostileNode("a", script=[[error(code), error(code)]])
+    b = HostileNode("b")
+    async with scene(a, b) as pool:
+        assert await pool.write(write()) == Appended((1,))
+        assert (a.writes, b.lines, len(a.lines)) == (3, [], 1)
+        assert len({frame.at for frame in a.frames}) == 3
+
+
+async def test_the_leader_only_client_raises_on_a_busy_response_while_the_ordinary_pool_retries():
+    node = HostileNode(default=error(11000))
+    async with scene(node) as pool:
+        with pytest.raises(BusyError) as raised:
+            await for_decisions(pool).write(write())
+        assert (node.writes, raised.value.attempts) == (1, 1)
+        assert (raised.value.outcome, raised.value.retry_after_s) == (Outcome.REJECTED, 0.025)
+        with pytest.raises(BusyError) as raised:
+            await pool.write(write())
+        assert (node.writes, raised.value.attempts) == (4, 3)
+        assert raised.value.retry_after_s == 0.1
+
+
+# --- reads ----------------------------------------------------------------------------------------
+
+
+async def test_a_read_fails_over_to_another_node_when_the_leader_is_unreachable():
+    a, b = HostileNode("a", default=rst()), HostileNode("b")
+    async with scene(a, b) as pool:
+        assert value_of(await pool.read(read(5))) == b"5"
+        a.stop_listening()
+        assert value_of(await pool.read(read(6))) == b"6"
+
+
+@pytest.mark.parametrize("is_gone", [True, False])
+async def test_a_leader_only_read_raises_instead_of_failing_over_when_the_leaders_connection_fails(
+    is_gone,
+):
+    a, b = HostileNode("a", default=rst()), HostileNode("b")
+    async with scene(a, b) as pool:
+        if is_gone:
+            a.stop_listening()
+        strict = for_decisions(pool)
+        with pytest.raises(ConnectFailedError if is_gone else ConnectionLostError):
+            await strict.read(read())
+        assert b.lines == []
+    async with scene(a, b, consistency=Consistency.LEADER_STRICT) as pool:
+        with pytest.raises(ConnectionLostError):
+            await pool.details(read().key)
+        assert b.lines == []
+
+
+# --- extensions -----------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize("step", [farewell(), fin(), rst()])
+async def test_feed_and_info_calls_raise_no_feed_error_on_a_node_without_a_change_feed(step):
+    node = HostileNode(default=step)
+    async with scene(node) as pool:
+        for ask in (pool.info, lambda: pool.feed(FeedRead(0))):
+            with pytest.raises(NoFeedError):
+                await ask()
+        assert len(node.frames) <= 4
+
+
+@pytest.mark.parametrize("rejection", [farewell(), fin(), rst(), half_close()])
+async def test_the_pool_falls_back_to_protocol_version_3_for_an_older_node(rejection):
+    """Guards against a pool that works with one release of the server only."""
+
+    def only_version_3(line, received):
+        (reply(Identified()) if received.version.number == 3 else rejection)(line, received)
+
+    node = HostileNode(welcome=only_version_3)
+    async with scene(node, max_connections=1) as pool:
+        assert await pool.write(write()) == Appended((1,))
+        assert value_of(await pool.read(read(5))) == b"5"
+        assert (len(node.lines), len(node.frames), node.violations) == (2, 2, [])
+
+
+async def test_a_feed_long_poll_outlasts_the_request_timeout_and_blocks_no_other_request():
+    node = HostileNode(script=[[after(20.0, reply())]])
+    async with scene(node, request_timeout_s=5.0) as pool:
+        feed = asyncio.create_task(pool.feed(FeedRead(3, wait_ms=20_000)))
+        await until(lambda: node.frames)
+        began = now()
+        assert value_of(await pool.read(read(5))) == b"5"
+        assert now() - began < 0.01
+        assert (await feed).next_after == 3
+
+
+# --- home -----------------------------------------------------------------------------------------
+
+
+async def test_errors_name_the_node_that_responded_and_the_number_of_tries():
+    b = HostileNode("b", default=error(2005))
+    a = HostileNode("a", default=redirect(b))
+    async with scene(a, b) as pool:
+        with pytest.raises(LandedError) as raised:
+            await pool.write(write())
+        assert (raised.value.served_by, raised.value.attempts) == (b.address, 2)

@@ -1,0 +1,155 @@
+"""Following one aggregate, in process and through a pool."""
+
+import asyncio
+from collections.abc import AsyncIterator, Callable
+from contextlib import asynccontextmanager
+
+import pytest
+
+from landed._internal.errors import NotSentError
+from landed.log.client.base import Log
+from landed.log.client.embedded import EmbeddedLog
+from landed.log.client.watch import SILENT_S
+from landed.log.errors import AggregateMissingError, TrimmedError
+from landed.log.ids import ClientId
+from landed.log.limits import Limits
+from landed.log.model import (
+    Busy,
+    Delete,
+    DeletePart,
+    LogResponse,
+    NotLeader,
+    Read,
+    Request,
+    Trim,
+)
+from tests.log.client.node import CLIENT, key, now, pool_of, write
+from tests.log.server.harness import Scene, running
+
+ME = ClientId(CLIENT)
+each = pytest.mark.parametrize("place", ["in process", "behind a server"])
+
+
+@asynccontextmanager
+async def log_in(place: str, limits: Limits | None = None) -> AsyncIterator[tuple[Log, Scene]]:
+    async with running(limits) as scene:
+        if place == "in process":
+            yield EmbeddedLog(scene.engine), scene
+            return
+        async with pool_of(f"127.0.0.1:{scene.port}", max_connections=3) as pool:
+            yield pool, scene
+
+
+async def reported(batches, count: int) -> list[int]:
+    return [(await anext(batches)).version for _ in range(count)]
+
+
+@each
+async def test_watching_an_aggregate_yields_existing_and_then_new_events(place: str) -> None:
+    """Guards against a gap, or a repeat, where reading ends and waiting begins."""
+    async with log_in(place) as (log, _scene):
+        watchers = [log.watch(key(1)) for _ in range(20)]
+        waiting = [asyncio.create_task(reported(batches, 6)) for batches in watchers]
+        for seq in range(1, 4):
+            await log.write(write(1, seq))
+        late = log.watch(key(1), after=2)
+        assert await reported(late, 1) == [3]
+        for seq in range(4, 7):
+            await log.write(write(2, seq))
+            began = now()
+            await log.write(write(1, seq))
+            assert await reported(late, 1) == [seq]
+            assert now() - began < 1.0
+        assert await asyncio.gather(*waiting) == [[1, 2, 3, 4, 5, 6]] * 20
+        for batches in (*watchers, late):
+            await batches.aclose()
+
+
+async def test_watching_an_aggregate_resumes_after_a_lost_connection() -> None:
+    """Guards against a watcher that stays silent after its server has gone."""
+    async with log_in("behind a server") as (log, scene):
+        batches = log.watch(key(1))
+        await log.write(write(1, 1))
+        assert await reported(batches, 1) == [1]
+        for session in tuple(scene.server._shared.sessions):
+            session.abort()
+        await EmbeddedLog(scene.engine).write(write(1, 2))
+        assert await reported(batches, 1) == [2]
+        await batches.aclose()
+
+
+async def test_watching_an_aggregate_raises_when_the_log_server_shuts_down() -> None:
+    """Guards against a watcher that waits indefinitely for changes that cannot come."""
+    async with log_in("behind a server") as (log, scene):
+        batches = log.watch(key(1))
+        await log.write(write(1, 1))
+        assert await reported(batches, 1) == [1]
+        await scene.server.close(grace_s=0.1)
+        began = now()
+        with pytest.raises(NotSentError):
+            await anext(batches)
+        assert now() - began < 2 * SILENT_S
+
+
+@each
+async def test_watching_an_aggregate_raises_after_it_is_deleted_recreated_or_trimmed(
+    place: str,
+) -> None:
+    """Guards against a state that misses events which its reader never received."""
+    async with log_in(place) as (log, _scene):
+        for number in (1, 2, 3):
+            for seq in range(1, 4):
+                await log.write(write(number, seq))
+        deleted, trimmed, begun_anew = (log.watch(key(n), after=1) for n in (1, 2, 3))
+        assert await reported(deleted, 2) == [2, 3]
+        assert await reported(begun_anew, 1) == [2]
+        again = DeletePart(key(3), 3, allow_recreate=True, allow_continuation=False)
+        await log.delete(Delete(ME, (again, again._replace(key=key(1)))))
+        for seq in range(4, 8):
+            await log.write(write(3, seq))
+        await log.trim(Trim(key(2), 3, ME))
+        for batches, error in (
+            (deleted, AggregateMissingError),
+            (begun_anew, AggregateMissingError),
+            (trimmed, TrimmedError),
+        ):
+            with pytest.raises(error):
+                await reported(batches, 100)
+
+
+@pytest.mark.parametrize("rejection", [Busy(), NotLeader(None)])
+async def test_watching_an_aggregate_retries_reads_that_the_log_temporarily_rejects(
+    rejection: LogResponse, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Guards against watchers that all end when a database starts again, or another node writes."""
+    async with log_in("in process") as (log, scene):
+        await log.write(write(1, 1))
+        submit, left = scene.engine.submit, [rejection] * 3
+
+        def reject(request: Request, done: Callable[[LogResponse], None]) -> None:
+            if isinstance(request, Read) and left:
+                done(left.pop())
+            else:
+                submit(request, done)
+
+        monkeypatch.setattr(scene.engine, "submit", reject)
+        batches = log.watch(key(1))
+        assert await reported(batches, 1) == [1]
+        assert not left
+        await batches.aclose()
+
+
+async def test_watching_an_aggregate_raises_if_a_delete_and_recreate_were_missed() -> None:
+    """Guards against a state made of two lives of one aggregate."""
+    async with log_in("in process") as (log, _scene):
+        await log.write(write(1, 1))
+        batches = log.watch(key(1))
+        assert await reported(batches, 1) == [1]
+        again = DeletePart(key(1), 1, allow_recreate=True, allow_continuation=False)
+        await log.delete(Delete(ME, (again,)))
+        for seq in (2, 3):
+            await log.write(write(1, seq))
+        assert log._follower is not None
+        log._follower.miss()
+        with pytest.raises(AggregateMissingError, match="was replaced"):
+            await anext(batches)

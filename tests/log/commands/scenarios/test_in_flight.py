@@ -1,0 +1,42 @@
+"""2013: one of the fleet's writes is accepted and not yet durable. Success now could be a false ack."""
+
+from __future__ import annotations
+
+from landed.log.commands.models import ResponseSource
+from landed.log.errors import SequenceInFlightError, SequenceTakenError
+from tests.log.commands.scenarios.faulty import Respond
+from tests.log.commands.scenarios.fleet import X, done, fleet, key
+
+IN_FLIGHT = SequenceInFlightError(highest_seq=2, attempted_seq=2)
+TAKEN = SequenceTakenError(highest_seq=2, attempted_seq=2)
+
+
+async def test_a_command_returns_the_original_response_once_its_in_flight_duplicate_commits() -> (
+    None
+):
+    async with fleet(2) as it:
+        a, b = it.replicas
+        a.log.on_write(Respond(IN_FLIGHT), Respond(IN_FLIGHT), Respond(TAKEN))
+        first, second, third = [a.log.pause("after_read") for _ in range(3)]
+        first.go_on()
+        second.go_on()
+        request = a.start_deposit(X, 50, key("K1"))
+        await third.reached.wait()
+        await b.deposit(X, 50, key("K1"))
+        third.go_on()
+        outcome = done(await request)
+        assert outcome.source is ResponseSource.ORIGINAL
+        assert a.sent_seqs() == [2, 2, 2]
+        assert await it.count(key("K1")) == 1
+
+
+async def test_a_command_resends_its_client_sequence_if_the_uncommitted_write_holding_it_rolls_back() -> (
+    None
+):
+    async with fleet(1) as it:
+        (a,) = it.replicas
+        a.log.on_write(Respond(IN_FLIGHT))
+        outcome = done(await a.deposit(X, 50, key("K1")))
+        assert outcome.source is ResponseSource.FRESH
+        assert a.sent_seqs() == [2, 2]
+        assert await it.count(key("K1")) == 1

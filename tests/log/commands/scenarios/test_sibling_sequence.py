@@ -1,0 +1,154 @@
+"""Two requests share one client id and pick one sequence. A 2002 is never taken at face value."""
+
+from __future__ import annotations
+
+from demo.banking.domain import account_key
+from landed.log.commands.models import Applied, KeyReused, ResponseSource, Unresolved
+from landed.log.errors import (
+    AggregateMissingError,
+    ReadTimeoutError,
+    SequenceTakenError,
+)
+from tests.log.commands.scenarios.faulty import LoseResponse, Pass, Respond
+from tests.log.commands.scenarios.fleet import Fleet, Replica, X, done, fleet, key
+
+TAKEN = SequenceTakenError(highest_seq=2, attempted_seq=2)
+
+
+async def test_a_write_whose_conflict_response_is_lost_is_retried_with_a_new_client_sequence() -> (
+    None
+):
+    async with fleet(2) as it:
+        a, b = it.replicas
+        a.log.on_write(LoseResponse())
+        pause = a.log.pause("before_send")
+        request = a.start_deposit(X, 50, key("K1"))
+        await pause.reached.wait()
+        await b.deposit(X, 7, key("K2"))
+        pause.go_on()
+        outcome = done(await request)
+        assert outcome.result.balance_cents == 157
+        assert a.sent_seqs() == [2, 3]
+        assert a.owner_queries() == ["held by another request"]
+        assert await it.count(key("K1")) == await it.count(key("K2")) == 1
+
+
+async def _land_behind_its_back(it: Fleet, a: Replica, b: Replica, *, name: str = "K1") -> None:
+    """B lands A's request while A, which has caught up already, is about to hear 2002."""
+    a.log.on_write(Respond(TAKEN))
+    pause = a.log.pause("after_read")
+    request = a.start_deposit(X, 50, key("K1"))
+    await pause.reached.wait()
+    await b.deposit(X, 50, key(name))
+    pause.go_on()
+    it.last = await request
+
+
+async def test_a_command_succeeds_if_its_client_sequence_was_taken_by_a_duplicate_of_the_same_request() -> (
+    None
+):
+    async with fleet(2) as it:
+        a, b = it.replicas
+        await _land_behind_its_back(it, a, b)
+        outcome = done(it.last)
+        assert outcome.source is ResponseSource.ORIGINAL
+        assert outcome.result.balance_cents == 150
+        assert a.owner_queries() == ["held by this request"]
+        assert len(a.log.writes) == 1
+
+
+async def test_a_command_ignores_another_services_event_when_checking_who_used_its_client_sequence() -> (
+    None
+):
+    async with fleet(2) as it:
+        a, b = it.replicas
+        await it.write_foreign(X, 3, client_seq=2)
+        await _land_behind_its_back(it, a, b)
+        assert done(it.last).source is ResponseSource.ORIGINAL
+        assert a.owner_queries() == ["held by this request"]
+
+
+async def test_a_command_returns_unknown_if_its_used_client_sequence_is_only_on_another_services_event() -> (
+    None
+):
+    async with fleet(1) as it:
+        (a,) = it.replicas
+        await it.write_foreign(X, 3, client_seq=2)
+        a.log.on_write(Respond(TAKEN))
+        outcome = await a.deposit(X, 50, key("K1"))
+        assert isinstance(outcome, Unresolved), outcome
+        assert len(a.log.writes) == 1, "it must not go round again under a fresh number"
+        owner_read = a.log.reads[-1].filters
+        assert owner_read.include_client == it.identity.client_id
+        assert (owner_read.min_client_seq, owner_read.max_client_seq) == (2, 2)
+
+
+async def test_a_command_reports_key_reuse_if_its_key_and_client_sequence_were_used_for_another_amount() -> (
+    None
+):
+    async with fleet(2) as it:
+        a, b = it.replicas
+        a.log.on_write(Respond(TAKEN))
+        pause = a.log.pause("after_read")
+        request = a.start_deposit(X, 50, key("K1"))
+        await pause.reached.wait()
+        await b.deposit(X, 51, key("K1"))
+        pause.go_on()
+        assert isinstance(await request, KeyReused)
+
+
+async def test_a_command_returns_unknown_if_the_event_that_used_its_client_sequence_is_not_yet_readable() -> (
+    None
+):
+    async with fleet(2) as it:
+        a, b = it.replicas
+        a.log.on_read(Pass(), Respond(AggregateMissingError(code=1001)))
+        await _land_behind_its_back(it, a, b)
+        outcome = it.last
+        assert isinstance(outcome, Unresolved), outcome
+        assert outcome.applied is Applied.UNKNOWN
+        assert len(a.log.writes) == 1, "no fresh sequence in the call that learned nothing"
+        again = done(await a.deposit(X, 50, key("K1")))
+        assert again.source is ResponseSource.ORIGINAL
+        assert await it.count(key("K1")) == 1
+
+
+async def test_a_command_returns_unknown_if_reading_who_used_its_client_sequence_keeps_failing() -> (
+    None
+):
+    async with fleet(2) as it:
+        a, b = it.replicas
+        a.log.on_read(Pass(), *[Respond(ReadTimeoutError())] * 5)
+        await _land_behind_its_back(it, a, b)
+        assert isinstance(it.last, Unresolved), it.last
+
+
+async def test_a_command_whose_duplicate_committed_is_reported_as_applied_even_if_later_reads_fail() -> (
+    None
+):
+    async with fleet(2) as it:
+        a, b = it.replicas
+        a.forget()
+        a.log.on_read(Pass(), Pass(), *[Respond(ReadTimeoutError())] * 5)
+        await _land_behind_its_back(it, a, b)
+        assert isinstance(it.last, Unresolved), it.last
+        assert it.last.applied is Applied.APPLIED
+        assert it.last.is_retryable
+
+
+async def test_a_command_returns_unknown_if_its_client_sequence_is_used_and_its_aggregate_was_deleted() -> (
+    None
+):
+    async with fleet(1) as it:
+        (a,) = it.replicas
+        a.log.on_write(Respond(TAKEN))
+        pause = a.log.pause("before_send")
+        request = a.start_deposit(X, 50, key("K1"))
+        await pause.reached.wait()
+        await it.delete(X, allow_recreate=True)
+        pause.go_on()
+        outcome = await request
+        assert isinstance(outcome, Unresolved), outcome
+        assert a.owner_queries() == ["unwritten on every part"]
+        assert len(a.log.writes) == 1
+        assert a.log.reads[-1].key == account_key(X)

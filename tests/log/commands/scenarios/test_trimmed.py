@@ -1,0 +1,150 @@
+"""Trimmed and deleted aggregates: nothing is invented, nothing is recreated, nothing is guessed."""
+
+from __future__ import annotations
+
+from landed.log.commands.models import (
+    Applied,
+    Fault,
+    FaultKind,
+    ResponseSource,
+    StateAt,
+    Unresolved,
+)
+from landed.log.errors import SequenceTakenError
+from tests.log.commands.scenarios.faulty import LandAt, Respond
+from tests.log.commands.scenarios.fleet import Fleet, Replica, X, done, fleet, key
+from tests.log.commands.scenarios.snapshots import SnapshotAccounts, take_snapshot
+
+
+async def _six_versions(it: Fleet, *replicas: Replica) -> None:
+    for number in range(5):
+        await it.give(X, 1, name=f"event {number}")
+    for replica in replicas:
+        await replica.loop.read_state(replica.key_of(X))
+
+
+async def test_a_command_finds_the_duplicate_that_used_its_client_sequence_on_a_trimmed_account() -> (
+    None
+):
+    async with fleet(2) as it:
+        a, b = it.replicas
+        await _six_versions(it, a, b)
+        await it.trim(X, 5)
+        # The first attempt rests on what the replica holds, and the second on what it has read.
+        a.log.on_write(*[Respond(SequenceTakenError(highest_seq=7, attempted_seq=7))] * 2)
+        pause = a.log.pause("after_read")
+        request = a.start_deposit(X, 50, key("K1"))
+        await pause.reached.wait()
+        await b.deposit(X, 50, key("K1"))
+        pause.go_on()
+        outcome = done(await request)
+        assert outcome.source is ResponseSource.ORIGINAL
+        requested = [r.filters.from_version for r in a.log.reads if r.filters.min_client_seq == 7]
+        assert requested == [1, 5]
+        assert a.owner_queries() == ["held by this request"]
+
+
+async def test_a_command_returns_unknown_if_a_trimmed_event_used_its_client_sequence_and_a_retry_commits() -> (
+    None
+):
+    async with fleet(1, domain=SnapshotAccounts()) as it:
+        (a,) = it.replicas
+        await _six_versions(it)
+        await take_snapshot(it, X, 105)
+        await it.trim(X, 7)
+        outcome = await a.deposit(X, 50, key("K1"))
+        assert isinstance(outcome, Unresolved), outcome
+        assert outcome.applied is Applied.UNKNOWN
+        assert a.sent_seqs() == [1], (
+            "no fresh sequence in the call that learned the highest sequence"
+        )
+        again = done(await a.deposit(X, 50, key("K1")))
+        assert a.sent_seqs() == [1, 7]
+        assert (again.source, again.result.balance_cents) == (ResponseSource.FRESH, 155)
+
+
+async def test_a_replica_without_cached_state_fails_on_a_trimmed_account_that_has_no_snapshot() -> (
+    None
+):
+    async with fleet(2) as it:
+        a, b = it.replicas
+        await _six_versions(it, a)
+        await it.trim(X, 5)
+        b.forget()
+        outcome = await b.deposit(X, 50, key("K1"))
+        assert isinstance(outcome, Fault), outcome
+        assert (outcome.kind, outcome.applied) == (FaultKind.TRIMMED, Applied.NOT_APPLIED)
+        assert b.log.writes == []
+        assert isinstance(await b.loop.read_state(b.key_of(X)), Fault)
+        assert done(await a.deposit(X, 50, key("K1"))).result.balance_cents == 155
+
+
+async def test_a_replica_without_cache_loads_a_trimmed_account_from_its_snapshot() -> None:
+    async with fleet(2, domain=SnapshotAccounts()) as it:
+        a, b = it.replicas
+        await _six_versions(it, a)
+        await take_snapshot(it, X, 105)
+        await it.trim(X, 7)
+        b.forget()
+        assert await b.loop.read_state(b.key_of(X)) == StateAt(105, 7)
+        first = done(await a.deposit(X, 50, key("K1")))
+        assert first.result.balance_cents == 155
+        again = done(await b.deposit(X, 50, key("K1")))
+        assert (again.source, again.results) == (ResponseSource.ORIGINAL, first.results)
+
+
+async def test_a_deleted_account_rejects_new_commands_but_replays_stored_responses() -> None:
+    async with fleet(2) as it:
+        a, b = it.replicas
+        first = done(await a.deposit(X, 50, key("K1")))
+        await it.delete(X, allow_recreate=False)
+        for replica in (a, b):
+            outcome = await replica.deposit(X, 1, key(f"K {replica.name}"))
+            assert isinstance(outcome, Fault), outcome
+            assert (outcome.kind, outcome.applied) == (FaultKind.CLOSED, Applied.NOT_APPLIED)
+            seen = await replica.loop.read_state(replica.key_of(X))
+            assert isinstance(seen, Fault), "a closed account is not an empty one"
+        assert await it.history(X) == []
+        again = done(await a.deposit(X, 50, key("K1")))
+        assert (again.source, again.results) == (ResponseSource.ORIGINAL, first.results)
+
+
+async def test_a_deleted_account_is_not_recreated_even_where_the_log_would_allow_it() -> None:
+    async with fleet(2) as it:
+        a, b = it.replicas
+        await a.deposit(X, 50, key("K1"))
+        await it.delete(X, allow_recreate=True)
+        outcome = await a.deposit(X, 1, key("K2"))
+        assert isinstance(outcome, Fault), outcome
+        assert outcome.kind is FaultKind.CLOSED
+        assert a.log.details_requested == 1
+        cold = await b.deposit(X, 1, key("K3"))
+        assert isinstance(cold, Fault), cold
+        assert cold.kind is FaultKind.CLOSED, "a conflict that reports a version was looked into"
+        assert b.log.details_requested == 1
+        assert await it.history(X) == []
+
+
+async def test_a_command_whose_write_commits_at_an_unexpected_version_returns_an_error_marked_as_applied() -> (
+    None
+):
+    async with fleet(1) as it:
+        (a,) = it.replicas
+        a.log.on_write(LandAt(7))
+        outcome = await a.deposit(X, 50, key("K1"))
+        assert isinstance(outcome, Fault), outcome
+        assert (outcome.kind, outcome.applied) == (FaultKind.REGRESSED, Applied.APPLIED)
+        (view,) = await a.projection.load((a.key_of(X),), key("K1"), it.domain)
+        assert view.version == 1, "the cursor did not move"
+        assert view.recorded is not None, "the response is still stored"
+
+
+async def test_a_command_fails_without_writing_if_the_history_has_an_unknown_event_type() -> None:
+    async with fleet(1) as it:
+        (a,) = it.replicas
+        await take_snapshot(it, X, 100)
+        it.unreadable.add(X)
+        outcome = await a.deposit(X, 1, key("K1"))
+        assert isinstance(outcome, Fault), outcome
+        assert outcome.kind is FaultKind.UNDECODABLE
+        assert a.log.writes == []

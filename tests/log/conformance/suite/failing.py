@@ -1,0 +1,124 @@
+"""Requirements: flushes that fail, groups, and settings that are frozen."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from landed._internal.errors import IncompatibleStorageError
+from landed.log.model import (
+    AggregateMissing,
+    Appended,
+    LogResponse,
+    Read,
+    SequenceInFlight,
+    SequenceTaken,
+    Unknown,
+    VersionConflict,
+)
+from tests.log.conformance.suite.registry import EngineControl, requirement
+from tests.log.conformance.suite.trial import EngineUnderTest, expect, key, write
+
+
+@requirement(controls=(EngineControl.HOLD, EngineControl.FAIL, EngineControl.RESTART))
+async def a_failed_commit_changes_nothing_and_uses_up_no_version_or_client_sequence(
+    trial: EngineUnderTest,
+) -> None:
+    await trial.land(write(key(), 1))
+    before = await trial.details(key())
+    trial.hold()
+    failed = [trial.ask(write(key(), 2, value=b"lost")), trial.ask(write(key(2), 1))]
+    assert await trial.ask(write(key(2), 1)) == SequenceInFlight(key(2), 1, 1), "both are accepted"
+    trial.fail_next()
+    trial.release()
+    for response in failed:
+        expect(Unknown, await response)
+    assert await trial.details(key()) == before
+    assert await trial.versions(key()) == [1]
+    assert await trial.ask(Read(key(2))) == AggregateMissing(key(2))
+    assert await trial.land(write(key(), 2, at=1, value=b"kept")) == 2
+    await trial.restart()
+    batches = await trial.batches(key())
+    assert [batch.events[0].value for batch in batches] == [b"v", b"kept"]
+    assert [batch.events[0].event_seq for batch in batches] == [1, 2]
+    assert await trial.ask(Read(key(2))) == AggregateMissing(key(2))
+
+
+@requirement(controls=(EngineControl.HOLD, EngineControl.FAIL), group_writes_max=1)
+async def writes_that_depend_on_a_failed_commit_fail_too(trial: EngineUnderTest) -> None:
+    await trial.land(write(key(), 1))
+    trial.hold()
+    failing = trial.submit_all(write(key(), seq, at=seq - 1) for seq in (2, 3, 4))
+    trial.fail_next()
+    trial.release()
+    first, *others = await failing
+    expect(Unknown, first)
+    for response in others:
+        # An engine that validates a group only after the previous one has completed finds a conflict.
+        assert isinstance(response, Unknown | VersionConflict)
+    assert await trial.versions(key()) == [1]
+    assert await trial.land(write(key(), 2, at=1)) == 2
+    assert trial.engine.is_stopped is False
+
+
+@requirement(controls=(EngineControl.FAIL,))
+async def the_log_accepts_a_retry_after_each_of_several_failed_commits(
+    trial: EngineUnderTest,
+) -> None:
+    for seq in range(1, 6):
+        trial.fail_next()
+        expect(Unknown, await trial.ask(write(key(), seq, at=seq - 1)))
+        assert await trial.land(write(key(), seq, at=seq - 1)) == seq
+    assert await trial.versions(key()) == [1, 2, 3, 4, 5]
+
+
+@requirement(controls=(EngineControl.HOLD,))
+async def writes_are_acknowledged_in_the_order_of_their_submission(trial: EngineUnderTest) -> None:
+    order: list[int] = []
+
+    def note(n: int) -> None:
+        def done(response: LogResponse) -> None:
+            assert isinstance(response, Appended)
+            order.append(n)
+
+        trial.engine.submit(write(key(n % 5), n), done)
+
+    for n in range(1, 41):
+        note(n)
+    await trial.land(write(key(99), 1))
+    assert order == list(range(1, 41))
+
+
+@requirement(controls=(EngineControl.RESTART,), num_shards=2)
+async def the_log_refuses_to_reopen_with_different_sharding_settings(
+    trial: EngineUnderTest,
+) -> None:
+    await trial.land(write(key(), 1))
+    others = (
+        replace(trial.limits, num_shards=3),
+        replace(trial.limits, routing_rule="org_id"),
+    )
+    for limits in others:
+        try:
+            await trial.restart(limits)
+        except IncompatibleStorageError:
+            pass
+        else:
+            raise AssertionError(f"it opened with {limits.num_shards} by {limits.routing_rule}")
+    await trial.restart()
+    assert await trial.ask(write(key(), 1)) == SequenceTaken(key(), 1, 1)
+
+
+@requirement()
+async def closing_the_log_completes_its_pending_requests(trial: EngineUnderTest) -> None:
+    pending = trial.submit_all([*(write(key(), seq) for seq in (1, 2, 3)), Read(key(2))])
+    await trial.engine.close()
+    await trial.engine.close()
+    assert await pending == [
+        Appended((1,)),
+        Appended((2,)),
+        Appended((3,)),
+        AggregateMissing(key(2)),
+    ]
+    await trial.start()
+    expected = [1, 2, 3] if await trial.ask(Read(key())) != AggregateMissing(key()) else []
+    assert expected == [1, 2, 3]

@@ -1,0 +1,83 @@
+"""The list of requirements: each is a function, registered by a decorator."""
+
+from __future__ import annotations
+
+import importlib
+from collections.abc import Awaitable, Callable
+from dataclasses import dataclass
+from enum import Enum
+from typing import TYPE_CHECKING, Final
+
+if TYPE_CHECKING:
+    from tests.log.conformance.suite.trial import EngineUnderTest
+
+RequirementCheck = Callable[["EngineUnderTest"], Awaitable[None]]
+
+_CHAPTERS: Final = (
+    "appending",
+    "guarding",
+    "sequencing",
+    "remembering",
+    "joining",
+    "reading",
+    "filtering",
+    "trimming",
+    "deleting",
+    "failing",
+    "feeding",
+    "reported",
+)
+
+
+class EngineControl(Enum):
+    """What a harness must be able to do to the engine for a requirement to be shown."""
+
+    HOLD = "hold a flush back"
+    FAIL = "make a flush fail"
+    RESTART = "close it and open it again"
+    RECLAIM = "reclaim dead data on demand"
+
+
+@dataclass(frozen=True, slots=True)
+class Requirement:
+    """One sentence an engine must satisfy, and the function that shows it."""
+
+    name: str
+    controls: frozenset[EngineControl]
+    settings: dict[str, int]
+    """Limits it needs set; every requirement gets a log of its own."""
+    check: RequirementCheck
+    """Raises AssertionError where the engine fails."""
+
+    @property
+    def sentence(self) -> str:
+        """The name as a readable sentence."""
+        return self.name.replace("_", " ")
+
+    @property
+    def chapter(self) -> str:
+        return self.check.__module__.rpartition(".")[2]
+
+
+_requirements: dict[str, Requirement] = {}
+
+
+def requirement(
+    *, controls: tuple[EngineControl, ...] = (), **settings: int
+) -> Callable[[RequirementCheck], RequirementCheck]:
+    """Register a function as a requirement."""
+
+    def register(check: RequirementCheck) -> RequirementCheck:
+        name = check.__name__
+        assert name not in _requirements, f"two requirements are called {name}"
+        _requirements[name] = Requirement(name, frozenset(controls), settings, check)
+        return check
+
+    return register
+
+
+def all_requirements() -> tuple[Requirement, ...]:
+    """Every requirement, in the order of the chapters."""
+    for chapter in _CHAPTERS:
+        importlib.import_module(f"tests.log.conformance.suite.{chapter}")
+    return tuple(_requirements.values())

@@ -1,0 +1,120 @@
+"""The list of requirements, run on scratch logs of the engines there are."""
+
+from __future__ import annotations
+
+import asyncio
+import traceback
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import AbstractContextManager, contextmanager, suppress
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import TYPE_CHECKING, Final, NamedTuple
+from uuid import uuid4
+
+from landed._internal.clock import SystemClock
+from landed._internal.errors import ConfigurationError
+from landed.log.limits import Limits, with_settings
+from tests.log.conformance.suite.registry import Requirement
+from tests.log.conformance.suite.trial import ControlledEngine, EngineUnderTest, Opener
+
+if TYPE_CHECKING:
+    from landed.log.postgres.dsn import Dsn
+
+TIME_S: Final = 30.0
+"""For one requirement; most take milliseconds."""
+
+MakeLog = Callable[[], AbstractContextManager[Opener]]
+"""Makes one log, which is gone when the block ends."""
+
+
+class Result(NamedTuple):
+    """What came of one requirement on one engine."""
+
+    requirement: Requirement
+    engine: str
+    failure: str
+    """Where and how it failed; empty if it is held."""
+
+
+def run_all(requirements: Sequence[Requirement], engines: dict[str, MakeLog]) -> Iterator[Result]:
+    """Hold every engine to every requirement, each on a log of its own."""
+    for requirement in requirements:
+        for engine, make_log in engines.items():
+            with make_log() as opener:
+                yield Result(requirement, engine, asyncio.run(_held(requirement, opener)))
+
+
+async def _held(requirement: Requirement, opener: Opener) -> str:
+    limits = with_settings(Limits(), [f"{name}={n}" for name, n in requirement.settings.items()])
+    trial = EngineUnderTest(opener, limits)
+    try:
+        await trial.start()
+        try:
+            async with asyncio.timeout(TIME_S):
+                await requirement.check(trial)
+        finally:
+            trial.release()
+            await trial.close()
+    except Exception as error:  # noqa: BLE001  # whatever it is, this one is not held
+        frame = traceback.extract_tb(error.__traceback__)[-1]
+        what = f"{error!r}" if str(error) else f"{type(error).__name__}: {frame.line}"
+        return f"{Path(frame.filename).name}:{frame.lineno}: {what}"
+    return ""
+
+
+@contextmanager
+def in_memory() -> Iterator[Opener]:
+    """A log in memory that outlives its writer, as a file would."""
+    from landed.log.storage.group_commit.writer import GroupCommitWriter
+    from landed.log.storage.memory import MemoryStore
+
+    store: MemoryStore | None = None
+    log_id = uuid4()
+
+    async def open_again(limits: Limits) -> ControlledEngine:
+        nonlocal store
+        store = store or MemoryStore(limits, log_id=log_id)
+        store.check_settings(limits)
+        writer = GroupCommitWriter(store, limits=limits, clock=SystemClock())
+        await writer.open()
+        return writer
+
+    yield open_again
+
+
+@contextmanager
+def on_sqlite() -> Iterator[Opener]:
+    """A log in a file of a folder that is removed."""
+    from landed.log.storage.sqlite import open_sqlite
+
+    with TemporaryDirectory(prefix="landed-conform-") as folder:
+
+        async def open_again(limits: Limits) -> ControlledEngine:
+            return await open_sqlite(Path(folder) / "log.db", limits=limits, clock=SystemClock())
+
+        yield open_again
+
+
+def on_postgres(dsn: Dsn) -> MakeLog:
+    """A log in this database, which must have none; its tables are dropped."""
+
+    @contextmanager
+    def make_log() -> Iterator[Opener]:
+        from landed.log.postgres.connections import open_connection
+        from landed.log.storage.postgres import open_postgres
+
+        async def open_again(limits: Limits) -> ControlledEngine:
+            return await open_postgres(dsn, limits=limits, clock=SystemClock())
+
+        with open_connection(dsn) as connection:
+            if connection.execute("SELECT to_regnamespace('landed')").fetchone() != (None,):
+                raise ConfigurationError(
+                    f"{dsn.label} has a schema 'landed' already: name an empty database"
+                )
+            try:
+                yield open_again
+            finally:
+                with suppress(Exception):  # the earlier failure is more informative
+                    connection.execute("DROP SCHEMA landed CASCADE")
+
+    return make_log

@@ -1,0 +1,48 @@
+"""The output of ``make conform`` and the page that is generated from it."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from tests.log.conformance.__main__ import main
+from tests.log.conformance.command import MEMORY, POSTGRES, SQLITE, page
+from tests.log.conformance.suite import all_requirements, registry
+from tests.log.conformance.suite.running import Result
+
+PAGE = Path(__file__).parents[3] / "docs/development/conformance.md"
+
+
+def run(capsys: pytest.CaptureFixture[str], *arguments: str) -> tuple[int, str, str]:
+    code = main([*arguments])
+    out, err = capsys.readouterr()
+    return code, out, err
+
+
+def test_the_requirements_page_lists_every_conformance_requirement():
+    """That each is held is what ``tests/log/conformance`` shows, engine by engine."""
+    held = [
+        Result(requirement, engine, "")
+        for requirement in all_requirements()
+        for engine in (MEMORY, SQLITE, POSTGRES)
+    ]
+    assert PAGE.read_text() == page(held)
+
+
+@pytest.mark.real_loop
+def test_conform_prints_a_failed_requirement_with_its_source_location(capsys, monkeypatch):
+    requirements = {each.name: each for each in all_requirements()}
+
+    async def broken(trial):
+        assert trial.engine.position > 0, "nothing was written"
+
+    name = "successive_writes_get_consecutive_versions"
+    wrong = registry.Requirement(name, frozenset(), {}, broken)
+    monkeypatch.setattr(registry, "_requirements", {**requirements, name: wrong})
+    code, out, _ = run(capsys, "--only", "successive writes get consecutive versions")
+    assert code == 1
+    assert "successive writes get consecutive versions: FAILED on memory, SQLite\n" in out
+    assert "test_command.py:" in out
+    assert "nothing was written" in out
+    assert "held: memory 0 of 1, SQLite 0 of 1" in out

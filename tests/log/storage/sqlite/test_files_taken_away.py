@@ -1,0 +1,112 @@
+"""A log's files are moved, removed or copied while it is open: nothing acknowledged is lost."""
+
+import asyncio
+import shutil
+import sqlite3
+import subprocess
+import sys
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+
+from landed._internal.clock import SystemClock
+from landed.log.limits import Limits
+from landed.log.model import ANY, Appended, Part, Unknown, Write
+from landed.log.storage.group_commit.writer import GroupCommitWriter
+from landed.log.storage.interface import submit_request
+from landed.log.storage.sqlite import SqliteStore, open_sqlite
+from tests.log.storage.sqlite.logfile import A, event, key, opened
+
+_LOOK = "import sqlite3, sys; sqlite3.connect(sys.argv[1]).execute('SELECT * FROM log').fetchall()"
+
+
+def _write(seq: int) -> Write:
+    return Write(A, (Part(key(1), (event(seq),), ANY, True, True),), None)
+
+
+async def _log(path: Path) -> GroupCommitWriter:
+    return await open_sqlite(path, limits=Limits(), clock=SystemClock())
+
+
+def _forget_locks(path: Path) -> None:
+    """What a service does that copies its own file."""
+    shutil.copy(path, path.with_name("copy.db"))
+
+
+@pytest.mark.real_loop
+async def test_no_write_is_lost_when_the_open_log_file_is_copied_and_read_by_another_process(
+    tmp_path: Path,
+) -> None:
+    """Guards against losing acknowledged writes because a lock was dropped unnoticed."""
+    path = tmp_path / "log.db"
+    log = await _log(path)
+    assert await submit_request(log, _write(1)) == Appended((1,))
+    _forget_locks(path)
+    await asyncio.to_thread(subprocess.run, [sys.executable, "-c", _LOOK, path], check=True)
+    assert await submit_request(log, _write(2)) == Appended((2,))
+    for name in ("log.db", "log.db-wal"):  # as a kill leaves it
+        shutil.copy(tmp_path / name, tmp_path / name.replace("log", "killed"))
+    await log.close()
+    with opened(tmp_path / "killed.db") as killed:
+        assert killed.versions(key(1)) == [1, 2]
+
+
+@pytest.mark.real_loop
+@pytest.mark.parametrize(
+    "take_away",
+    [
+        lambda path: path.with_name("log.db-wal").unlink(),
+        lambda path: path.rename(path.with_name("moved.db")),
+        lambda path: path.with_name("log.db-shm").unlink(),
+    ],
+    ids=["remove the write-ahead log", "move the log", "remove the index"],
+)
+async def test_a_write_after_the_open_logs_files_are_removed_gets_an_unknown_outcome_and_stops_the_log(
+    tmp_path: Path, take_away: Callable[[Path], object]
+) -> None:
+    """Guards against acknowledging writes that go into a file without a name."""
+    path = tmp_path / "log.db"
+    log = await _log(path)
+    assert await submit_request(log, _write(1)) == Appended((1,))
+    take_away(path)
+    result = await submit_request(log, _write(2))
+    assert isinstance(result, Unknown)
+    assert "removed, renamed or replaced while it was open" in str(result)
+    assert log.is_stopped
+    # As a kill leaves it: what was acknowledged is in the file itself.
+    found = next(each for each in (path, tmp_path / "moved.db") if each.exists())
+    shutil.copy(found, tmp_path / "killed.db")
+    await log.close()
+    with opened(tmp_path / "killed.db") as killed:
+        assert killed.versions(key(1))[0] == 1
+
+
+@pytest.mark.real_loop
+async def test_closing_a_moved_log_keeps_the_wal_of_another_database_at_its_old_path(
+    tmp_path: Path,
+) -> None:
+    """Guards against removing or overwriting another application's file at the same path."""
+    path = tmp_path / "log.db"
+    log = await _log(path)
+    assert await submit_request(log, _write(1)) == Appended((1,))
+    for name in ("log.db", "log.db-wal", "log.db-shm"):
+        (tmp_path / name).rename(tmp_path / name.replace("log", "moved"))
+    shutil.copy(tmp_path / "moved.db", path)
+    other = sqlite3.connect(path, isolation_level=None)
+    other.execute("CREATE TABLE theirs (x)")
+    assert isinstance(await submit_request(log, _write(2)), Unknown)
+    await log.close()
+    assert path.with_name("log.db-wal").exists()
+    other.execute("INSERT INTO theirs VALUES (1)")
+    other.close()
+
+
+def test_only_the_owning_os_user_can_read_the_log_files(tmp_path: Path) -> None:
+    """Guards against payloads that every user of the machine can read."""
+    store = SqliteStore(tmp_path / "log.db", limits=Limits())
+    store.open()
+    assert {"log.db", "log.db-wal", "log.db-shm", "log.db.lock"} == {
+        each.name for each in tmp_path.iterdir() if each.stat().st_mode & 0o777 == 0o600
+    }
+    store.close()

@@ -1,0 +1,163 @@
+"""Everything at once on the engine's real threads, which no simulated run interleaves.
+
+Small caches, so that lookups never end; commits on their own thread; writers
+who take each other's place, lives that end and begin again, and everybody repeating himself. The
+interpreter changes threads as often as it can.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import random
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+from uuid import UUID
+
+import pytest
+
+from landed._internal.clock import SystemClock
+from landed.log.ids import AggregateKey, ClientId
+from landed.log.limits import Limits
+from landed.log.model import (
+    ANY,
+    Appended,
+    Delete,
+    DeletePart,
+    Event,
+    FeedEntry,
+    FeedPage,
+    FeedRead,
+    Mutation,
+    Part,
+    Trim,
+    Write,
+)
+from landed.log.storage.group_commit.writer import GroupCommitWriter
+from landed.log.storage.interface import submit_request
+from landed.log.storage.sqlite import open_sqlite
+from tests.support.log_file_audit import audit
+
+KEYS = [AggregateKey(UUID(int=1), UUID(int=2), UUID(int=n)) for n in range(8_000)]
+AT_ONCE = 16
+"""Keys that are written to at a time; each turn leaves one and takes a new one, for what goes wrong
+goes wrong where a writer was displaced for the first time."""
+CLIENTS = [ClientId(UUID(int=n)) for n in (7, 8, 9)]
+LIMITS = Limits(
+    inline_commit_ms=0,
+    cached_heads_max=12,
+    cached_sequences_max=4,
+    reclaim_after_s=0.01,
+)
+
+Pair = tuple[AggregateKey, ClientId]
+
+pytestmark = pytest.mark.real_loop
+
+
+@pytest.fixture(autouse=True)
+def restless() -> Iterator[None]:
+    """Threads take turns at every chance."""
+    before = sys.getswitchinterval()
+    sys.setswitchinterval(1e-6)
+    yield
+    sys.setswitchinterval(before)
+
+
+class Writers:
+    """The writers, and the sequences that were acknowledged to each."""
+
+    def __init__(self, writer: GroupCommitWriter, rng: random.Random) -> None:
+        self._writer = writer
+        self._rng = rng
+        self._used: dict[Pair, int] = {}
+        self._at = 0
+        self.landed: dict[Pair, list[int]] = {}
+
+    async def write_for_a_while(self, rounds: int) -> None:
+        for _ in range(rounds):
+            self._at += 1
+            turn = [self._one() for _ in range(self._rng.randint(1, 12))]
+            results = [submit_request(self._writer, change) for change in turn]
+            for change, result in zip(turn, results, strict=True):
+                self._take(change, await result)
+
+    def _one(self) -> Mutation:
+        rng = self._rng
+        keys = rng.sample(KEYS[self._at : self._at + AT_ONCE], rng.randint(1, 3))
+        client = rng.choice(CLIENTS)
+        match rng.random():
+            case dice if dice < 0.15:
+                return Delete(client, (DeletePart(keys[0], ANY, True, rng.random() < 0.5),))
+            case dice if dice < 0.2:
+                return Trim(keys[0], rng.randint(1, 9), client)
+            case dice if dice < 0.5:  # once more what may have landed long ago
+                parts = [
+                    self._part((key, client), self._used.get((key, client), 1)) for key in keys
+                ]
+            case _:
+                parts = [self._part((key, client), self._next((key, client))) for key in keys]
+        return Write(client, tuple(parts), None)
+
+    def _next(self, pair: Pair) -> int:
+        self._used[pair] = self._used.get(pair, 0) + 1
+        return self._used[pair]
+
+    def _part(self, pair: Pair, seq: int) -> Part:
+        event = Event.new(1, b"x" * 40, client_seq=seq, event_id=None)
+        return Part(pair[0], (event,), ANY, True, True)
+
+    def _take(self, change: Mutation, result: object) -> None:
+        if isinstance(change, Write) and isinstance(result, Appended):
+            for part in change.parts:
+                seqs = self.landed.setdefault((part.key, change.client_id), [])
+                seqs += [event.client_seq for event in part.events]
+
+
+async def follow(writer: GroupCommitWriter, into: list[FeedEntry], is_over: asyncio.Event) -> None:
+    """Read the feed to its end, and on, until nothing more comes."""
+    after = 0
+    while True:
+        last = is_over.is_set()
+        page = await submit_request(writer, FeedRead(after, 50, wait_ms=10))
+        assert isinstance(page, FeedPage), page
+        into += page.entries
+        after = page.next_after
+        if last and page.is_at_end:
+            return
+
+
+@pytest.mark.parametrize(
+    ("seed", "rounds"),
+    [(1, 120), *[pytest.param(seed, 600, marks=pytest.mark.long) for seed in range(2, 22)]],
+)
+async def test_concurrent_threads_neither_duplicate_nor_lose_writes(
+    tmp_path: Path, seed: int, rounds: int
+) -> None:
+    path = tmp_path / "log.db"
+    writer = await open_sqlite(path, limits=LIMITS, clock=SystemClock())
+    writers = [Writers(writer, random.Random(f"{seed}/{n}")) for n in range(4)]
+    for one in writers[1:]:
+        one._used = writers[0]._used
+        one.landed = writers[0].landed
+    is_over = asyncio.Event()
+    reported: list[list[FeedEntry]] = [[], []]
+    followers = [asyncio.create_task(follow(writer, into, is_over)) for into in reported]
+    await asyncio.gather(*[one.write_for_a_while(rounds) for one in writers])
+    is_over.set()
+    await asyncio.gather(*followers)
+    await writer.close()
+    for pair, seqs in writers[0].landed.items():
+        assert len(seqs) == len(set(seqs)), f"{pair} landed twice: {sorted(seqs)}"
+    assert sum(map(len, writers[0].landed.values())) > rounds
+    again = await open_sqlite(path, limits=LIMITS, clock=SystemClock())
+    is_over.set()
+    readable: list[FeedEntry] = []
+    await follow(again, readable, is_over)
+    await again.close()
+    for entries in reported:
+        positions = [entry.position for entry in entries]
+        assert positions == sorted(set(positions))
+        missed = {entry.position for entry in readable} - set(positions)
+        assert not missed
+    audit(path)

@@ -1,0 +1,70 @@
+"""The alert rules, the guide's configuration and the exposition format, checked by Prometheus' ``promtool``."""
+
+from __future__ import annotations
+
+import json
+import re
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from landed.ops.monitoring import metrics
+from tests.ops.monitoring.shop import Shop
+from tests.ops.monitoring.test_metrics import sessions_for
+from tests.support.databases import on_sqlite
+from tests.support.internals import run
+from tests.support.pages import ROOT
+
+GUIDE = (ROOT / "docs/operations/monitoring.md").read_text()
+CASES = Path(__file__).with_name("alert_rules_test.yml")
+
+
+def promtool(*arguments: object, input: str | None = None) -> None:
+    if shutil.which("promtool") is None:
+        pytest.skip("promtool is not installed. It is in Debian's package prometheus.")
+    command = ["promtool", *map(str, arguments)]
+    ended = subprocess.run(
+        command, input=input, capture_output=True, text=True, timeout=60, check=False
+    )
+    assert ended.returncode == 0, ended.stdout + ended.stderr
+
+
+@pytest.fixture
+def rules(tmp_path, capsys) -> Path:
+    assert run(["alert-rules"]) == 0
+    path = tmp_path / "landed.rules.yml"
+    path.write_text(capsys.readouterr().out)
+    return path
+
+
+def test_the_prometheus_alert_rules_are_valid_and_pass_their_promtool_unit_tests(rules):
+    promtool("check", "rules", rules)
+    promtool("test", "rules", shutil.copy(CASES, rules.parent))
+
+
+def test_every_alert_is_documented_and_tested(rules):
+    alerts = re.findall(r"- alert: (\w+)", rules.read_text())
+    assert re.findall(r"^\| `(Landed\w+)`", GUIDE, re.MULTILINE) == alerts
+    assert set(re.findall(r'alertname="(\w+)"', CASES.read_text())) == set(alerts)
+
+
+def test_promtool_accepts_the_configuration_and_queries_in_the_monitoring_guide(rules):
+    config = rules.with_name("prometheus.yml")
+    config.write_text(re.search(r"```yaml\n(rule_files.*?)```", GUIDE, re.DOTALL)[1])
+    rules.with_name("landed-metrics-token").touch()
+    queries = re.findall(r"```promql\n(.*?)```", GUIDE, re.DOTALL)
+    assert queries
+    recorded = [{"record": f"query{n}", "expr": query} for n, query in enumerate(queries)]
+    rules.write_text(json.dumps({"groups": [{"name": "guide", "rules": recorded}]}))
+    promtool("check", "config", config)
+
+
+@on_sqlite
+async def test_the_rendered_prometheus_metrics_pass_promtool_check_metrics(app_db):
+    landed = Shop(sessions_for(app_db.url)).landed
+    scraped = metrics.render(landed.runtime)
+    await landed.close()
+    assert "landed_attempt_duration_seconds_bucket" in scraped
+    promtool("check", "metrics", input=scraped)

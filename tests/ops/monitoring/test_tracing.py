@@ -1,0 +1,133 @@
+"""OpenTelemetry spans, from a request to everything that it causes."""
+
+from __future__ import annotations
+
+import asyncio
+import subprocess
+import sys
+
+import pytest
+from opentelemetry import trace
+from opentelemetry.sdk.trace import ReadableSpan, TracerProvider
+from opentelemetry.sdk.trace.export import SimpleSpanProcessor
+from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanExporter
+from sqlalchemy.orm import Session
+
+from landed import Batch
+from tests.ops.monitoring.shop import Shop
+from tests.ops.monitoring.test_metrics import sessions_for
+from tests.outbox.test_publisher import Bus
+from tests.support.databases import AppDb, on_postgres
+from tests.support.sample_app import SampleApp
+
+DATABASES = ["postgres"]
+
+
+@pytest.fixture
+def spans(monkeypatch: pytest.MonkeyPatch) -> InMemorySpanExporter:
+    exporter, provider = InMemorySpanExporter(), TracerProvider()
+    provider.add_span_processor(SimpleSpanProcessor(exporter))
+    monkeypatch.setattr(trace, "_TRACER_PROVIDER", provider)
+    return exporter
+
+
+def ancestries(spans: InMemorySpanExporter) -> list[str]:
+    """Return each span's name after those of its ancestors."""
+    by_id = {span.context.span_id: span for span in spans.get_finished_spans()}
+
+    def path(span: ReadableSpan) -> str:
+        if span.parent is None:
+            return span.name
+        parent = by_id[span.parent.span_id]
+        assert parent.context.trace_id == span.context.trace_id
+        return f"{path(parent)} > {span.name.removeprefix('landed.')}"
+
+    return sorted(map(path, by_id.values()))
+
+
+@on_postgres
+async def test_a_batch_links_to_the_trace_of_each_task_and_its_cause_continues_that_trace(
+    app_db: AppDb, spans: InMemorySpanExporter
+) -> None:
+    app, tracer = SampleApp(app_db), trace.get_tracer("application")
+    stock = app.landed.outbox("stock", Bus())
+
+    @app.landed.job
+    def pack(db: Session, order: int) -> None: ...
+
+    @app.landed.job(batch=10)
+    def reserve(orders: Batch[int], db: Session) -> None:
+        with orders.cause(2):
+            pack.later(db, 2)
+        stock.publish_many(db, [{"type": "reserved", "data": {}, "cause": orders.cause(1)}])
+
+    async with app:
+        for order in (1, 2):
+            with tracer.start_as_current_span(f"order{order}"), app.sessions.begin() as db:
+                reserve.later(db, order)
+        await app.work()
+    by_name = {span.name: span for span in spans.get_finished_spans()}
+    linked = {link.context.span_id for link in by_name["landed.batch"].links}
+    assert linked == {by_name[name].context.span_id for name in ("order1", "order2")}
+    assert ancestries(spans)[1:] == [
+        "order1",
+        "order1 > handle",
+        "order1 > handle > publish",
+        "order2",
+        "order2 > handle",
+        "order2 > handle > handle",
+    ]
+
+
+async def test_work_done_by_a_separate_worker_joins_the_trace_of_the_request_that_enqueued_it(
+    app_db: AppDb, spans: InMemorySpanExporter
+) -> None:
+    web, worker = Shop(sessions_for(app_db.url)), Shop(sessions_for(app_db.url)).landed
+    tracer = trace.get_tracer("application")
+
+    await web.landed.start()
+    try:
+
+        async def deliver(order: int) -> None:
+            headers, body = web.stripe.provider.sign("paid", {"order": order}, f"evt_{order}")
+            with tracer.start_as_current_span(f"hook{order}"):
+                await web.stripe.receive(headers, body)
+
+        await asyncio.gather(*map(deliver, (1, 2, 3)))  # they share a transaction
+        with tracer.start_as_current_span("checkout"), web.sessions.begin() as db:
+            web.pack.later(db, 1)
+        with web.sessions.begin() as db:
+            web.topic.publish(db, "untraced", {})
+    finally:
+        await web.landed.close()
+    await worker.start()
+    with tracer.start_as_current_span("startup"):
+        await worker.worker().run_until_idle()
+    await worker.close()
+
+    steps = [
+        "",
+        " > receive",
+        " > receive > handle",
+        " > receive > handle > attempt",
+        " > receive > handle > handle",
+    ]
+    assert ancestries(spans) == [
+        "checkout",
+        "checkout > handle",
+        "checkout > handle > publish",
+        *(f"hook{order}{step}" for order in (1, 2, 3) for step in steps),
+        "landed.publish",
+        "startup",
+    ]
+
+
+def test_application_works_without_opentelemetry() -> None:
+    """Guards against an optional package that everybody needs."""
+    code = (
+        "import sys; sys.modules['opentelemetry'] = None\n"
+        "from landed._internal import instrumentation as tracing\n"
+        "with tracing.span('landed.receive') as tell: tell(outcome='accepted')\n"
+        "tracing.record_effect_enqueued(1, 'tell/1')"
+    )
+    subprocess.run([sys.executable, "-c", code], check=True, timeout=120)

@@ -1,0 +1,137 @@
+"""Physical copies of PostgreSQL, used by an unprivileged role."""
+
+from __future__ import annotations
+
+from contextlib import ExitStack
+
+import psycopg
+import pytest
+from sqlalchemy import create_engine
+
+from tests.ops.restores.shop import Shop, command, listed_incidents
+from tests.system.log.failover.servers import Server, ground
+
+pytestmark = pytest.mark.slow
+DENIED = "pg_control_system(), pg_current_wal_lsn(), pg_walfile_name(pg_lsn)"
+
+
+class Servers:
+    """Two servers that take turns on one port, so that the application's URL stays valid."""
+
+    def __init__(self, stack, *, is_managed):
+        place = stack.enter_context(ground())
+        self.old, self.new = Server(place, "old"), Server(place, "new")
+        stack.callback(self.old.stop)
+        stack.callback(self.new.stop)
+        self.data = place.home / "new"
+        self.old.make()
+        self.old.start()
+        self.url = f"postgresql+psycopg://app@127.0.0.1:{self.old.port}/postgres"
+        self.execute("CREATE ROLE app LOGIN; GRANT CREATE ON DATABASE postgres TO app")
+        self.execute("GRANT CREATE ON SCHEMA public TO app")
+        if is_managed:
+            self.execute(f"REVOKE EXECUTE ON FUNCTION {DENIED} FROM PUBLIC")
+
+    def execute(self, statement):
+        with psycopg.connect(self.old.conninfo, autocommit=True) as connection:
+            connection.execute(statement)
+
+    def replace_old(self):
+        self.old.crash()
+        self.new.port = self.old.port
+        self.new.start()
+
+
+async def assert_recovered(servers, provider):
+    async with Shop(servers.url, provider) as shop:
+        await shop.order("new")
+        await shop.work()
+        assert not provider.twice()
+        assert (await shop.charge.get("1")).value == {"sale": "a"}
+        assert provider.executed["charge", "new"] == 1
+        return shop.incidents()
+
+
+async def test_restoring_a_postgres_base_backup_pauses_effects_until_the_restore_command_runs(
+    provider,
+):
+    with ExitStack() as stack:
+        servers = Servers(stack, is_managed=False)
+        async with Shop(servers.url, provider) as shop:
+            await shop.order("a")
+            servers.new.copy(servers.old)
+            await shop.order("lost")
+            await shop.work()
+        (servers.data / "postgresql.auto.conf").write_text("")  # it must not follow itself
+        servers.replace_old()
+        servers.new.promote()
+        sent = provider.executed.total()
+        async with Shop(servers.url, provider) as shop:
+            await shop.work()
+            assert (provider.executed.total(), shop.incidents()) == (sent, {"database_restored": 1})
+        command(servers.url, "--yes")
+        assert await assert_recovered(servers, provider) == {"unknown_outcome": 3}
+
+
+@pytest.mark.parametrize(
+    ("is_managed", "is_lossless"), [(False, False), (True, False), (False, True)]
+)
+async def test_effects_resume_after_a_postgres_failover_without_the_restore_command(
+    provider, monkeypatch, is_managed, is_lossless
+):
+    monkeypatch.setenv("LANDED_LOSSLESS_FAILOVER", str(is_lossless))
+    with ExitStack() as stack:
+        servers = Servers(stack, is_managed=is_managed)
+        async with Shop(servers.url, provider) as shop:
+            servers.new.copy(servers.old)
+            servers.new.start()
+            await shop.order("a")
+            orders = "SELECT count(*) FROM orders"
+            servers.new._wait(lambda: servers.new.ask(orders) == 1, "it does not follow")
+            servers.new.promote()
+            if not is_lossless:
+                await shop.order("lost")
+                await shop.work()
+        servers.old.crash()
+        servers.url = servers.url.replace(str(servers.old.port), str(servers.new.port))
+        incidents = await assert_recovered(servers, provider)
+        assert incidents == ({} if is_lossless else {"unknown_outcome": 3})
+        kinds = [incident["kind"] for incident in listed_incidents(servers.url)]
+        assert kinds.count("lost_events") == (not is_lossless)
+
+
+async def test_effects_enqueued_between_a_failover_and_its_detection_run_without_manual_review(
+    provider, monkeypatch
+):
+    monkeypatch.setattr("landed.effects.store.restores._COMMIT_SKEW_US", 0)
+    with ExitStack() as stack:
+        servers = Servers(stack, is_managed=False)
+        async with Shop(servers.url, provider) as shop:
+            servers.new.copy(servers.old)
+            servers.new.start()
+            await shop.order("a")
+            await shop.work()
+            position = servers.old.ask("SELECT pg_current_wal_lsn()::text")
+            replayed = f"SELECT pg_last_wal_replay_lsn() >= '{position}'"
+            servers.new._wait(lambda: servers.new.ask(replayed), "it does not follow")
+            servers.new.promote()
+            url = servers.url.replace(str(servers.old.port), str(servers.new.port))
+            shop.sessions.kw["bind"].dispose()
+            shop.sessions.configure(bind=create_engine(url))
+            await shop.order("b")  # this process has not noticed the failover
+        async with Shop(url, provider) as shop:
+            await shop.work()
+            assert (provider.executed.total(), provider.twice(), shop.incidents()) == (10, [], {})
+            assert [one["kind"] for one in listed_incidents(url)] == ["lost_events"]
+
+
+@pytest.mark.parametrize("is_managed", [False, True])
+async def test_a_postgres_crash_is_not_mistaken_for_a_restore(provider, is_managed):
+    with ExitStack() as stack:
+        servers = Servers(stack, is_managed=is_managed)
+        async with Shop(servers.url, provider) as shop:
+            await shop.work()
+            await shop.order("a")
+        servers.old.crash()
+        servers.old.start()
+        assert await assert_recovered(servers, provider) == {}

@@ -1,0 +1,134 @@
+"""The incident list, and resolutions that are applied exactly once."""
+
+from __future__ import annotations
+
+import json
+from typing import Any
+
+import pytest
+from sqlalchemy import Connection
+
+from landed import Api, Landed
+from landed.cli import app as door_of_cli
+from landed.effects.store import records as contracts
+from landed.inbox import receipts
+from landed.ops.triage.resolution import ReasonMissingError, ResolutionRequest, decide
+from landed.worker.store import incidents as reviews
+from landed.worker.store import tasks as outbox
+from tests.support import work_records as worker_lives
+from tests.support.databases import APP_NAME, AppDb, on_sqlite
+from tests.support.internals import ActionRejectedError, all_tasks
+from tests.support.sample_app import SampleApp
+
+DATABASES = ["postgres"]
+NOTHING = worker_lives.NOTHING
+
+
+def declared(db: AppDb) -> Landed:
+    landed = Landed(APP_NAME, db.engine)
+
+    @landed.effect(
+        Api(worker_lives.API, "https://acme.example"), key="{key}", on_unknown="incident"
+    )
+    async def collect(api: Any, key: str) -> None:
+        raise AssertionError("nothing is sent here")
+
+    return landed
+
+
+def pressed(db: AppDb, entry: dict[str, Any], do: str, **more: Any) -> dict[str, Any]:
+    given = {"reason": "it is in their list", "actor": "ann", "key": f"{entry['id']} {do}"} | more
+    given["no_approver"] = any(way.get("needs_approver") for way in entry["actions"])
+    press = ResolutionRequest(action=do, seen_us=entry["version"], **given)
+    registry = declared(db).runtime.registry
+    return db.transact(lambda conn: decide(db.on(conn), registry, entry["id"], press))
+
+
+def create_unknown_outcome(conn: Connection, db: AppDb) -> None:
+    """A charge at an API without guarantees, so that only an operator can resolve its unknown outcome."""
+    contracts.register(db.on(conn), worker_lives.API, NOTHING)
+    worker_lives.unknown_effect(db.on(conn), "k", NOTHING)
+
+
+def parked_row(conn: Connection, db: AppDb) -> None:
+    context = db.app_context
+    receipts.store_receipts(context.on(conn), [worker_lives.arrival("evt_1")])
+    (id,) = conn.execute(all_tasks.select().where(all_tasks.c.kind == "handler")).scalars()
+    outbox.park(context.on(conn), id, error="KeyError: 'x'", where="paid, in shop.py line 3")
+    review = reviews.NewIncident(
+        kind="handler_poison",
+        subject_kind="task",
+        subject_id=str(id),
+        severity="warning",
+        owner="o",
+        description="",
+    )
+    reviews.open_incident(context.on(conn), review)
+
+
+def test_only_the_first_of_two_concurrent_resolutions_of_an_incident_is_applied(
+    app_db: AppDb,
+) -> None:
+    """Guards against a charge that one operator retries while another marks it as succeeded."""
+    app_db.transact(lambda conn: create_unknown_outcome(conn, app_db))
+    (entry,) = app_db.incidents()
+    with pytest.raises(ReasonMissingError):
+        pressed(app_db, entry, "mark-succeeded", reason="")
+    reported = worker_lives.together(
+        lambda: pressed(app_db, entry, "mark-succeeded", actor="ann"),
+        lambda: pressed(app_db, entry, "mark-failed", actor="bob"),
+    )
+    (rejected,) = [str(one) for one in reported if isinstance(one, ActionRejectedError)]
+    (done,) = [one for one in reported if isinstance(one, dict)]
+    first, do = (("ann", "mark-succeeded"), ("bob", "mark-failed"))[
+        isinstance(reported[0], Exception)
+    ]
+    assert (
+        rejected == f"{first} already applied a different resolution. Your action was not applied."
+    )
+    again = pressed(app_db, entry, do, actor=first)
+    assert again == done, "a repeated action gets the first response"
+    with pytest.raises(ActionRejectedError, match="Use a new id"):
+        pressed(app_db, entry, "discard", actor=first, key=f"{entry['id']} {do}")
+
+
+def test_a_retried_incident_stays_listed_as_in_progress_and_reopens_if_the_task_fails_again(
+    app_db: AppDb,
+) -> None:
+    """Guards against an entry that ends with the press of a button while the money still waits."""
+    app_db.transact(lambda conn: parked_row(conn, app_db))
+    (entry,) = app_db.incidents()
+    assert entry["error"] == {"text": "KeyError: 'x'", "where": "paid, in shop.py line 3"}
+    assert pressed(app_db, entry, "retry")["progress"] == {"done": 0, "of": 1, "failed": 0}
+    (going,) = app_db.incidents()
+    assert going["progress"] == {"done": 0, "of": 1, "failed": 0}
+    with pytest.raises(ActionRejectedError, match="You already applied this resolution"):
+        pressed(app_db, entry, "retry", key="another press")
+    app_db.transact(lambda conn: parked_again(conn, app_db))
+    (back,) = app_db.incidents()
+    assert (back["note"]["text"], back.get("progress")) == ("It failed again.", None)
+    assert pressed(app_db, back, "retry", key="third")["progress"]
+
+
+def parked_again(conn: Connection, db: AppDb) -> None:
+    (id,) = conn.execute(all_tasks.select().where(all_tasks.c.kind == "handler")).scalars()
+    outbox.park(db.on(conn), id, error="KeyError: 'x'")
+    (review,) = worker_lives.open_reviews(conn)
+    fields = ("kind", "subject_kind", "subject_id", "severity", "owner", "description")
+    reviews.open_incident(db.on(conn), reviews.NewIncident(**{n: review[n] for n in fields}))
+
+
+@on_sqlite
+async def test_cli_commands_escape_control_characters_when_printing_stored_data(
+    app_db, capsys
+) -> None:
+    reference = "77\x1b]52;c;aWQK\x07\x9b2J\u202e\r\nFORGED"
+    async with SampleApp(app_db) as app:
+        assert await app.deliver("paid", {"client_reference_id": reference}) == 200
+    for command in ("incidents list", "incidents show evt_1", "explain evt_1"):
+        for options in ([], ["--json"]):
+            door_of_cli.run([*command.split(), "--database", app_db.url, *options])
+            lines = capsys.readouterr().out.split("\n")
+            assert any("FORGED" in line for line in lines)
+            assert all(line.isprintable() and not line.startswith("FORGED") for line in lines)
+            assert not options or json.loads(lines[0])

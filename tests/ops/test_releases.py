@@ -1,0 +1,140 @@
+"""A deploy that would repeat or strand work is rejected, and any other deploy starts."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import re
+import sys
+from datetime import timedelta
+from typing import Any
+
+import httpx
+import pytest
+from sqlalchemy.orm import Session
+
+from landed import Api, ConfigurationError, ReceivedEvent, Result
+from landed.testing import settle
+from tests.support.databases import AppDb, on_sqlite
+from tests.support.internals import run
+from tests.support.sample_app import SampleApp, note
+
+DAY = timedelta(days=1)
+
+
+def ship(db: Session, order: int, part: int = 1) -> None:
+    db.execute(note("job"))
+
+
+def ship_renamed_parameter(db: Session, id: int, part: int = 1) -> None: ...
+def ship_with_carrier(db: Session, order: int, carrier: str) -> None: ...
+
+
+async def refund(api: Any, order: int, user: int = 0) -> None:
+    await api.post("/refunds")
+
+
+async def refund_reordered(api: Any, user: int, order: int = 0) -> None:
+    await api.post("/refunds")
+
+
+def paid(event: ReceivedEvent, db: Session) -> None:
+    db.execute(note("handler"))
+
+
+def refunded(result: Result, db: Session) -> None:
+    db.execute(note("done"))
+
+
+class Release(SampleApp):
+    """One function of each kind. A keyword gives that function's options, and ``None`` drops it."""
+
+    def __init__(self, db: AppDb, **changes: dict[str, Any] | None) -> None:
+        super().__init__(db)
+
+        def add(kind: str, decorator: Any, function: Any, *args: Any, **options: Any) -> Any:
+            if (given := changes.get(kind, {})) is None:
+                return None
+            options = {"name": function.__name__, **options, **given}
+            function, first = options.pop("function", function), options.pop("first", None)
+            if isinstance(first, Api):
+                first.transport = self.api.transport
+            return decorator(*([first] if first else args), **options)(function)
+
+        self.keyed = add("keyed", self.landed.job, ship, key="{order}")
+        self.plain = add("plain", self.landed.job, ship, name="reindex")
+        self.effect = add("effect", self.landed.effect, refund, self.api, key="{order}")
+        add("done", self.effect.done, refunded)
+        add("handler", self.stripe.on, paid, "paid")
+
+    def enqueue(self, kind: str, **options: Any) -> None:
+        with self.sessions.begin() as db:
+            getattr(self, kind).options(**options).later(db, 7)
+
+
+CHANGES = [
+    # The change, the function that has unfinished work, and the fix in the error, if there is one.
+    ({"keyed": {"name": "send"}}, None, 'aliases=["ship"]'),
+    ({"effect": {"name": "repay"}}, None, 'aliases=["refund"]'),
+    ({"handler": {"name": "bill"}}, None, 'aliases=["paid"]'),
+    ({"done": {"name": "credit"}}, None, 'aliases=["refunded"]'),
+    ({"keyed": {"key": "{order}/{part}"}}, None, 'key="{order}"'),
+    ({"effect": {"function": refund_reordered}}, None, None),
+    ({"effect": {"key": "{user}/{order}"}}, None, 'key="{order}"'),
+    ({"effect": {"first": Api("bank", "https://acme.example")}}, None, 'Api("acme"'),
+    ({"plain": None}, "plain", "until that work has finished"),
+    ({"plain": {"function": ship_with_carrier}}, "plain", "default value"),
+    ({"plain": {"function": ship_with_carrier}}, None, None),
+    ({"plain": {"name": "index"}}, None, None),
+    ({"keyed": None, "plain": {"name": "index"}}, "effect", None),
+    ({"keyed": {"function": ship_renamed_parameter, "key": "{id}"}}, None, None),
+    ({"handler": {"name": "bill", "first": "billed"}}, None, None),
+]
+
+
+@on_sqlite
+@pytest.mark.parametrize(("change", "waiting", "fix"), CHANGES)
+async def test_the_doctor_command_and_startup_report_the_same_error_for_an_incompatible_release(
+    app_db, monkeypatch, capsys, change, waiting, fix
+):
+    async with Release(app_db) as old:
+        if waiting:
+            old.enqueue(waiting, after=DAY)
+    monkeypatch.setitem(sys.modules, "deployed", Release(app_db, **change))
+    code = await asyncio.to_thread(run, ["doctor", "--app", "deployed:landed", "--json"])
+    await sys.modules["deployed"].__aexit__()
+    problems = json.loads(capsys.readouterr().out)["deploy"]
+    assert (code, len(problems)) == ((1, 1) if fix else (0, 0))
+    if fix:
+        with pytest.raises(ConfigurationError, match=re.escape(problems[0])):
+            await Release(app_db, **change).landed.start()
+        assert fix in problems[0]
+        name = re.findall(r'remove-handler "(.*?)"', problems[0])
+        assert run(["admin", "remove-handler", *name, "--database", app_db.url]) == 0
+    for release in (change, {}, change):  # with a rollback
+        async with Release(app_db, **release):
+            pass
+
+
+@on_sqlite
+@pytest.mark.parametrize("is_withdrawn", [True, False])
+@pytest.mark.parametrize("guarantee", ["on_unknown", "idempotency_ttl"])
+async def test_an_enqueued_effect_is_not_resent_if_the_new_release_no_longer_declares_resends_safe(
+    app_db, guarantee, is_withdrawn
+):
+    def options() -> dict[str, Any]:
+        if guarantee == "on_unknown":
+            return {"on_unknown": "retry"}
+        return {"first": Api("acme", "https://acme.example", idempotency_ttl=DAY)}
+
+    def lose_first(_request: httpx.Request) -> httpx.Response:
+        if len(new.requested) == 1:
+            raise httpx.ReadTimeout("the response was lost")
+        return httpx.Response(200)
+
+    async with Release(app_db, effect=options()) as old:
+        old.enqueue("effect")
+    async with Release(app_db, effect={} if is_withdrawn else options()) as new:
+        new.responses = lose_first
+        await settle(new.landed)
+        assert len(new.requested) == (1 if is_withdrawn else 2)

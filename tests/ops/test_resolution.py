@@ -1,0 +1,303 @@
+"""Every state that needs manual review is listed with actions and a command that resolve it."""
+
+from __future__ import annotations
+
+import re
+import shlex
+from collections.abc import Callable
+from dataclasses import replace
+from types import ModuleType
+from typing import Any, Final
+
+import pytest
+from sqlalchemy import Connection, func, select, update
+from sqlalchemy.orm import Session
+
+from landed import ReceivedEvent
+from landed.cli import app as door_of_cli
+from landed.effects.rules.states import (
+    HALTING,
+    TERMINAL,
+    Ambiguous,
+    NotSent,
+    RejectedByApi,
+    Success,
+)
+from landed.effects.store import records as contracts
+from landed.effects.store import records as effects
+from landed.effects.store import state_changes
+from landed.inbox import receipts
+from landed.inbox.classification import QuarantinedEvent, QuarantineReason
+from landed.ops import audit as actions
+from landed.ops.triage import effect_actions
+from landed.ops.triage.incident_text import KIND_OF, KINDS, RESOLUTIONS
+from landed.ops.triage.resolution import ResolutionRequest, decide
+from landed.providers import StandardWebhooks
+from landed.worker.store import incidents as reviews
+from landed.worker.store import pauses
+from landed.worker.store import tasks as outbox
+from tests.ops.test_incidents import declared, parked_row
+from tests.support import work_records as worker_lives
+from tests.support.databases import AppDb
+from tests.support.internals import all_tasks, finished_tasks, incidents
+from tests.support.internals import effects as effect_rows
+from tests.support.internals import quarantine as quarantined
+from tests.support.internals import tasks as task_rows
+
+DATABASES = ["sqlite"]
+NOTHING = worker_lives.NOTHING
+Make = Callable[[Connection, AppDb], object]
+
+
+# --- How each comes about ---------------------------------------------------------------------------
+
+
+def effect_after(*responses: Any, contract: Any = NOTHING, **delays: Any) -> Make:
+    """An effect at an API without guarantees, so that only an operator can resolve its unknown outcome."""
+
+    def make(conn: Connection, db: AppDb) -> Any:
+        context = db.app_context
+        contracts.register(context.on(conn), worker_lives.API, contract)
+        id = effects.request(
+            context.on(conn), worker_lives.intent("k", contract=contract)
+        ).effect_id
+        for response in responses:
+            reported = state_changes.Delays(**delays)
+            worker_lives.attempted(context.on(conn), id, response, contract, reported)
+        return effect_actions.EffectToChange(id, contract, worker_lives.DELAYS)
+
+    return make
+
+
+def by_hand(conn: Connection, db: AppDb, make: Make, operation: Any, **more: Any) -> Any:
+    target = make(conn, db)
+    action = actions.Action(action_id=db.app_context.new_id(), actor="bob", reason="their list")
+    operation(db.on(conn), action, target, **more)
+    return target
+
+
+def did_not_happen(conn: Connection, db: AppDb) -> Any:
+    unknown = effect_after(Ambiguous("reset"))
+    output = {"has_acted": False, "evidence": "their list"}
+    return by_hand(conn, db, unknown, effect_actions.resolve_manually, **output)
+
+
+def mismatched(conn: Connection, db: AppDb) -> None:
+    id = effect_after()(conn, db).effect_id  # type: ignore[attr-defined]
+    subject = {
+        "subject_kind": "effect",
+        "subject_id": str(id),
+        "severity": "warning",
+        "description": "x",
+    }
+    reviews.open_incident(db.on(conn), reviews.NewIncident(kind="arguments_mismatch", **subject))
+
+
+def contradicted(make: Make) -> Make:
+    def contradict(conn: Connection, db: AppDb) -> None:
+        effect = worker_lives.seen(conn, make(conn, db).effect_id)  # type: ignore[attr-defined]
+        state_changes.contradict(db.on(conn), effect, "their event reports that it was executed")
+
+    return contradict
+
+
+def duplicated(conn: Connection, db: AppDb) -> None:
+    id = effect_after(Success(b""))(conn, db).effect_id  # type: ignore[attr-defined]
+    state_changes.report_duplicate(db.on(conn), worker_lives.seen(conn, id), 2)
+
+
+def row_that(kind: str, of: str, state: str) -> Make:
+    """A row of the outbox that was not done, as its worker leaves it."""
+
+    def make(conn: Connection, db: AppDb) -> None:
+        context = db.app_context
+        if of == "done":
+            effect_after(Success(b"", None, "200"), done_handlers=("collect.done",))(conn, db)
+        elif of == "handler":
+            receipts.store_receipts(context.on(conn), [worker_lives.arrival("evt_1")])
+        else:
+            message = outbox.NewTask(kind=of, function="bus", key="m", type="paid", body=b"{}")
+            outbox.add(context.on(conn), [message])
+        is_it = all_tasks.c.kind == of
+        (id,) = conn.execute(select(all_tasks.c.task_id).where(is_it)).scalars()
+        if state == "queued":
+            outbox.record_failure(conn, id, "no function for it")
+        else:
+            is_skipping = state == "cancelled"
+            outbox.park(context.on(conn), id, error="KeyError", is_skipping=is_skipping)
+        reported = {
+            "subject_kind": "task",
+            "subject_id": str(id),
+            "severity": "warning",
+            "description": "",
+        }
+        reviews.open_incident(context.on(conn), reviews.NewIncident(kind=kind, **reported))
+
+    return make
+
+
+def set_aside(conn: Connection, db: AppDb) -> None:
+    aside = QuarantinedEvent(QuarantineReason.UNSUPPORTED_TYPE, "new")
+    receipts.store_receipts(db.on(conn), [worker_lives.arrival("e", disposition=aside)])
+
+
+def two_contents(conn: Connection, db: AppDb) -> None:
+    for data in (b'{"cents": 1}', b'{"cents": 2}'):
+        receipts.store_receipts(db.on(conn), [worker_lives.arrival("e", data)])
+
+
+def stopped(conn: Connection, db: AppDb) -> None:
+    pauses.pause(db.on(conn), "publish:bus", by="publish", why="410")
+
+
+def no_worker(conn: Connection, db: AppDb) -> None:
+    receipts.store_receipts(db.on(conn), [worker_lives.arrival("e1")])
+    conn.execute(update(task_rows).values(ready_at=1))
+
+
+SPENT = replace(NOTHING, max_attempts=1)
+MADE: Final[dict[str, tuple[str, Make]]] = {
+    "effect unknown": ("unknown_outcome", effect_after(Ambiguous("reset"))),
+    **{
+        f"effect unknown, {halt}": (halt.value, effect_after(Ambiguous("bug", halt=halt)))
+        for halt in HALTING
+    },
+    "effect parked": ("absent", did_not_happen),
+    "effect parked, never sent": ("not_executed", effect_after(NotSent("refused"), contract=SPENT)),
+    "effect parked, with proof": ("late_success", contradicted(did_not_happen)),
+    "effect rejected": ("rejected", effect_after(RejectedByApi(b"", "402"))),
+    "effect rejected, with proof": (
+        "contradiction",
+        contradicted(effect_after(RejectedByApi(b"", "402"), done_handlers=("collect.done",))),
+    ),
+    "effect confirmed, twice": ("duplicate", duplicated),
+    "effect pending, with other parameters": ("arguments_mismatch", mismatched),
+    "outbox parked": ("failing", parked_row),
+    "outbox parked, of an effect": ("unsettled", row_that("handler_poison", "done", "parked")),
+    "outbox parked, of a bus": ("undelivered", row_that("publisher_parked", "message", "parked")),
+    "outbox queued, of a bus": ("redelivering", row_that("publisher_failing", "message", "queued")),
+    "outbox cancelled, of a bus": (
+        "skipped",
+        row_that("publisher_skipped", "message", "cancelled"),
+    ),
+    "outbox queued, without a function": (
+        "unreadable",
+        row_that("unreadable", "handler", "queued"),
+    ),
+    "outbox queued, without a key": ("no_key", row_that("no_key", "handler", "queued")),
+    "quarantine open": ("quarantined", set_aside),
+    "review open": ("conflict", two_contents),
+    "queue stopped": ("stopped", stopped),
+    "schedule due": ("no_worker", no_worker),
+}
+"""Whatever does not end by itself: the kind of its sentences, and how it is brought about."""
+ENDS_BY_ITSELF: Final = {
+    *("effect pending", "effect sending", "effect retry", "effect accepted"),
+    *("outbox queued", "review retrying"),
+}
+"""By a worker, or by the awaited response."""
+OVER: Final = {
+    *("outbox done", "outbox cancelled", "quarantine released", "quarantine rejected"),
+    "review closed",
+}
+
+
+def states_of(table: Any, column: str) -> set[str]:
+    """The states that a table's check constraint allows."""
+    (check,) = (
+        str(c.sqltext)
+        for c in table.constraints
+        if f"{column} IN" in str(getattr(c, "sqltext", ""))
+    )
+    return set(re.findall(r"'(\w+)'", check))
+
+
+def test_every_incident_kind_and_stuck_work_state_has_a_resolution_test_case() -> None:
+    """Guards against a new state from which no way leads out: it must be given its own here."""
+    tables = {
+        "outbox": states_of(task_rows, "state") | states_of(finished_tasks, "state"),
+        "quarantine": states_of(quarantined, "decision"),
+        "review": states_of(incidents, "state"),
+        "effect": states_of(effect_rows, "state") - set(TERMINAL),
+    }
+    states = {f"{table} {state}" for table, found in tables.items() for state in found}
+    assert states == {name for name in {*MADE, *ENDS_BY_ITSELF, *OVER} if name in states}
+    assert {*ENDS_BY_ITSELF, *OVER} <= states
+    assert not (ENDS_BY_ITSELF | OVER) & set(MADE)
+    # The dashboard's tests cover device queues, and inbox/test_broker.py covers broker outages.
+    elsewhere = {"device", "broker_unavailable", "database_restored", "lost_events"}
+    elsewhere |= {"projection_stopped", "projection_stalled"}  # in test_projections.py
+    elsewhere |= {"erased_conflict"}  # in test_replays.py
+    elsewhere |= {"lost_retry", "unknown_after_restore"}  # in restores/test_restore.py
+    elsewhere |= {"task_overdue", "task_never_finishes"}  # they close by themselves; see worker/
+    elsewhere |= {"catch_up_failed"}  # in test_catch_up.py
+    elsewhere |= {"unknown_request"}  # in test_unknown_requests.py
+    assert {kind for kind, _ in MADE.values()} == set(KINDS) - elsewhere
+    for kind in KINDS.values():
+        assert len({RESOLUTIONS[way.action] for way in kind.actions}) == len(kind.actions)
+    assert {reason.value for reason in QuarantineReason} <= set(KIND_OF)
+
+
+@pytest.fixture
+def program(app_db: AppDb, monkeypatch: pytest.MonkeyPatch) -> Any:
+    """An application that commands can name: ``ways_out:landed``."""
+    module = ModuleType("ways_out")
+    landed = module.landed = declared(app_db)  # type: ignore[attr-defined]
+
+    @landed.webhooks(StandardWebhooks(name="shop")).on("invoice.finalized")
+    def bill(event: ReceivedEvent, db: Session) -> None:
+        raise AssertionError("no worker runs here")
+
+    monkeypatch.setitem(__import__("sys").modules, "ways_out", module)
+    return landed
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("state", sorted(MADE))
+def test_work_in_any_stuck_state_is_listed_as_an_incident_with_actions_that_resolve_it(
+    app_db: AppDb, state: str, program: Any
+) -> None:
+    """Guards against work that is stuck, because no list shows it or one of its actions does not end it."""
+    kind, make = MADE[state]
+    app_db.transact(lambda conn: make(conn, app_db))
+    (entry,) = app_db.incidents()
+    assert entry["kind"] == kind
+    command = shlex.split(entry["command"].replace("…", "in their list"))
+    assert command[0] == "landed"
+    if kind == "no_worker":  # a worker ends it
+        assert (entry["actions"], command[1]) == ([], "worker")
+        return
+    assert entry["actions"]
+    for way in entry["actions"]:
+        with pytest.raises(TakenBackError):
+            app_db.transact(lambda conn, do=way["action"]: press(conn, app_db, program, entry, do))
+    if command[1] != "incidents":
+        assert door_of_cli.run([*command[1:3], "--help"]) == 0
+        command = ["landed", "incidents", "resolve", entry["id"], "discard", "--reason", "why not"]
+    assert door_of_cli.run([*command[1:], "--app", "ways_out:landed"]) == 0
+    assert all(one.get("progress") for one in app_db.incidents())
+
+
+class TakenBackError(Exception):
+    """The next button is tried on the same entry."""
+
+
+def press(conn: Connection, db: AppDb, program: Any, entry: dict[str, Any], do: str) -> None:
+    """Press one button. What it was about is over then, or a worker has something to do."""
+    option = next(option for option in entry["actions"] if option["action"] == do)
+    approver = "bob" if option.get("needs_approver") else None
+    wish = ResolutionRequest(
+        approver=approver,
+        action=do,
+        reason="in their list",
+        actor="ann",
+        key=do,
+        seen_us=entry["version"],
+    )
+    now = decide(db.on(conn), program.runtime.registry, entry["id"], wish)
+    if not now.get("ended"):
+        assert now["progress"] == {"done": 0, "of": 1, "failed": 0}
+        soon_us = db.on(conn).now_us() + 60_000_000  # before an unknown outcome's periodic check
+        due = select(func.count()).select_from(task_rows).where(task_rows.c.ready_at < soon_us)
+        assert conn.execute(due).scalar_one() > 0
+    raise TakenBackError

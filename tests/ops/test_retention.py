@@ -1,0 +1,150 @@
+"""Retention erases only completed, expired data, and duplicates are still detected."""
+
+from __future__ import annotations
+
+from sqlalchemy import select, update
+
+from landed.effects.rules.states import Ambiguous, Success
+from landed.effects.store import records as effects
+from landed.effects.store import state_changes
+from landed.inbox import receipts
+from landed.inbox.classification import QuarantinedEvent, QuarantineReason
+from landed.ops.data import erasure, retention
+from landed.worker.store import incidents as reviews
+from landed.worker.store import tasks as outbox
+from landed.worker.transaction.sessions import Cause
+from tests.ops import killed_actions as cut_short
+from tests.support import work_records as worker_lives
+from tests.support.internals import all_tasks, finished_tasks, incidents
+from tests.support.internals import effects as effect_rows
+from tests.support.internals import receipts as receipt_rows
+
+DAY = 86_400_000_000
+POLICY = retention.RetentionPolicy(age_us=DAY)
+_TIMES = (
+    receipt_rows.c.finished_at,
+    effect_rows.c.finished_at,
+    finished_tasks.c.finished_at,
+    incidents.c.closed_at,
+)
+
+
+def aged(db, *, days):
+    """Make all finished work so much older."""
+    with db.engine.begin() as conn:
+        for column in _TIMES:
+            conn.execute(update(column.table).values({column: column - days * DAY}))
+
+
+def expire(db, *, days, policy=POLICY):
+    """Let the days pass, and delete what has expired."""
+    settle(db)
+    aged(db, days=days)
+    cut_short.erase(db.engine, db.app_context, policy)
+
+
+def event_ids(db):
+    with db.engine.connect() as conn:
+        return sorted(conn.scalars(select(receipt_rows.c.event_id)))
+
+
+def effect_keys(db):
+    with db.engine.connect() as conn:
+        return sorted(conn.scalars(select(effect_rows.c.effect_key)))
+
+
+def handled_event(db, id="e", key="invoice/1", **more):
+    """An event, handled, whose one effect is confirmed."""
+
+    def work(conn):
+        kept = receipts.store_receipts(db.on(conn), [worker_lives.arrival(id, **more)])[0]
+        cause = Cause(kind="receipt", id=str(kept.receipt_id))
+        requested = effects.request(db.on(conn), worker_lives.intent(key, cause=cause))
+        worker_lives.attempted(db.on(conn), requested.effect_id, Success(b"ok", "ref-7", "200"))
+        rows = conn.execute(
+            select(all_tasks.c.task_id).where(all_tasks.c.cause_id == kept.receipt_id)
+        )
+        done = rows.scalars().all()
+        outbox.mark_delivered(db.on(conn), dict.fromkeys(done, ""))
+        return kept.receipt_id, requested.effect_id
+
+    return db.transact(work)
+
+
+def settle(db):
+    return db.transact(lambda conn: retention.finish_receipts(db.on(conn)))
+
+
+def test_a_late_api_response_that_contradicts_an_erased_effect_result_is_detected(app_db):
+    _, effect_id = handled_event(app_db)
+    app_db.transact(lambda conn: erasure.effect_payloads(conn, [effect_id]))
+    app_db.transact(lambda conn: erasure.effect_identities(app_db.on(conn), [effect_id]))
+
+    def late(result):
+        def work(conn):
+            effect = worker_lives.seen(conn, effect_id)
+            return worker_lives.end_attempt(
+                app_db.on(conn),
+                effect,
+                worker_lives.REPLAYS,
+                Success(result, None, "200"),
+                delays=worker_lives.DELAYS,
+                attempt_no=1,
+            )
+
+        app_db.transact(work)
+        with app_db.engine.connect() as conn:
+            return worker_lives.seen(conn, effect_id).is_contradicted
+
+    assert not late(b"ok")
+    assert late(b"another result")
+
+
+def test_retention_keeps_unfinished_events_and_effects_and_those_with_open_incidents(app_db):
+    app_context = app_db.app_context
+    reviewed = handled_event(app_db, "reviewed", "reviewed")
+    contradicted = handled_event(app_db, "contradicted", "contradicted")
+
+    def more(conn):
+        receipts.store_receipts(app_context.on(conn), [worker_lives.arrival("unhandled")])
+        receipts.store_receipts(
+            app_context.on(conn),
+            [
+                worker_lives.arrival(
+                    "aside", disposition=QuarantinedEvent(QuarantineReason.SCHEMA_INVALID, "x")
+                )
+            ],
+        )
+        unknown = receipts.store_receipts(
+            app_context.on(conn), [worker_lives.arrival("doubted", handlers=())]
+        )[0]
+        cause = Cause(kind="receipt", id=str(unknown.receipt_id))
+        requested = effects.request(
+            app_context.on(conn), worker_lives.intent("doubted", cause=cause)
+        )
+        worker_lives.attempted(app_context.on(conn), requested.effect_id, Ambiguous("reset"))
+        for kind, id in (("receipt", reviewed[0]), ("effect", reviewed[1])):
+            reviews.open_incident(
+                app_context.on(conn),
+                reviews.NewIncident(
+                    kind="look",
+                    subject_kind=kind,
+                    subject_id=str(id),
+                    severity="warning",
+                    owner="ann",
+                    description="",
+                ),
+            )
+        effect = worker_lives.seen(conn, contradicted[1])
+        state_changes.contradict(app_context.on(conn), effect, "it acted")
+
+    app_db.transact(more)
+    expire(app_db, days=400)
+    assert event_ids(app_db) == [
+        "aside",
+        "contradicted",
+        "doubted",
+        "reviewed",
+        "unhandled",
+    ]
+    assert effect_keys(app_db) == ["contradicted", "doubted", "reviewed"]

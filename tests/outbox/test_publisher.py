@@ -1,0 +1,275 @@
+"""The publisher delivers messages in order and retries each until it is acknowledged."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import os
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from datetime import timedelta
+from typing import Any
+from unittest.mock import patch
+
+import pytest
+from sqlalchemy import select, update
+from sqlalchemy.orm import sessionmaker
+
+from landed import Landed
+from landed.ops.triage.incidents import IncidentList
+from landed.outbox import Delivered, NotDelivered, OutgoingMessage
+from landed.outbox.sinks import SendResult
+from landed.worker.dispatch.loops import Loop, WorkerRun
+from tests.support.databases import APP_NAME, DIGEST_KEY, AppDb
+from tests.support.internals import all_tasks, finished_tasks
+from tests.support.internals import tasks as task_rows
+from tests.support.manual_worker import dispatch
+
+RETRIES = 4
+
+
+class Shop:
+    """An application with the outbox ``bus``. Each publisher is another process of it."""
+
+    def __init__(self, db: AppDb) -> None:
+        self.db, self.engine = db, db.engine
+        self.sessions = sessionmaker(db.open())
+        self.processes: list[Landed] = []
+        self.topic = self.process().outbox("bus", Bus())
+        self.processes[0].runtime.prepare()
+
+    def process(self) -> Landed:
+        self.processes.append(Landed(APP_NAME, self.sessions))
+        return self.processes[-1]
+
+    def outbox(self) -> list[Any]:
+        """Return all outbox rows, oldest first."""
+        with self.engine.connect() as conn:
+            return list(conn.execute(select(all_tasks).order_by(all_tasks.c.created_at)))
+
+
+@contextmanager
+def shop(db: AppDb) -> Iterator[Shop]:
+    with patch.dict(os.environ, LANDED_DIGEST_KEY=DIGEST_KEY.decode()):
+        made = Shop(db)
+        try:
+            yield made
+        finally:
+            for landed in made.processes:
+                landed.runtime.close()
+
+
+def loop_of(landed: Landed, queue: str, *, on_event: Any = None, clock: Any = None) -> Any:
+    """Start the application and return one loop of its worker, for the test to step through."""
+    landed.runtime.prepare()
+    if on_event is not None:
+        landed.runtime.on_event = on_event
+    if clock is not None:
+        object.__setattr__(landed.runtime.app_context, "clock", clock)
+    (loop,) = landed.worker(queues=[queue]).loops
+    return loop
+
+
+class Bus:
+    """A destination that records its messages, and returns the configured responses."""
+
+    def __init__(
+        self, response: Callable[[OutgoingMessage], SendResult | None] | None = None
+    ) -> None:
+        self.reached: list[OutgoingMessage] = []
+        self._response = response
+
+    async def send(self, message: OutgoingMessage) -> SendResult:
+        self.reached.append(message)
+        handed = None if self._response is None else self._response(message)
+        return Delivered({"n": len(self.reached)}) if handed is None else handed
+
+    async def close(self) -> None:
+        return
+
+    @property
+    def types(self) -> list[str]:
+        return [message.type for message in self.reached]
+
+
+def publisher(
+    made: Shop, bus: Any, *, on_event: Any = None, clock: Any = None, **options: Any
+) -> Any:
+    landed = made.process()
+    landed.outbox("bus", bus, **{"backoff": 0, "retries": RETRIES, **options})
+    return loop_of(landed, "publish:bus", on_event=on_event, clock=clock)
+
+
+def publish(made: Shop, *messages: tuple[str, str | None]) -> None:
+    for type, key in messages:
+        with made.sessions.begin() as db:
+            made.topic.publish(db, type, {"type": type}, key=key)
+
+
+def pump(*loops: Loop, run: Any = asyncio.run) -> int:
+    """Until nothing is due."""
+
+    async def all_of_them() -> int:
+        total = 0
+        while done := sum(await asyncio.gather(*(loop.run_once() for loop in loops))):
+            total += done
+        return total
+
+    return run(all_of_them())
+
+
+def once(loop: Loop) -> int:
+    return asyncio.run(loop.run_once())
+
+
+def states(made: Shop) -> dict[str, str]:
+    return {row.type: row.state for row in made.outbox() if row.kind == "message"}
+
+
+def make_due(made: Shop) -> None:
+    with made.engine.begin() as conn:
+        conn.execute(update(task_rows).values(ready_at=1, lease_until=None))
+
+
+# --- Proof ---------------------------------------------------------------------------------------
+
+
+def test_an_outbox_message_is_done_only_when_the_sink_acknowledges_it(app_db: AppDb):
+    bus = Bus(lambda message: None if len(bus.reached) > 2 else NotDelivered("no"))
+    with shop(app_db) as made:
+        publish(made, ("a", None))
+        once(publisher(made, bus))
+        (row,) = made.outbox()
+        assert (row.state, row.attempts, row.last_error) == ("queued", 1, "no")
+        pump(publisher(made, bus))
+        row = made.db.transact(lambda conn: conn.execute(select(finished_tasks)).one())
+        assert (row.state, json.loads(row.proof)) == ("done", {"n": 3})
+        with made.engine.connect() as conn:
+            assert conn.execute(select(task_rows)).all() == []
+
+
+def test_a_message_stays_queued_if_its_sink_raises_or_hangs(app_db: AppDb):
+    class Broken(Bus):
+        async def send(self, message):
+            self.reached.append(message)
+            if len(self.reached) == 1:
+                raise OSError("reset by peer")
+            await asyncio.Event().wait()
+
+    with shop(app_db) as made:
+        publish(made, ("a", None))
+        bus = Broken()
+        once(publisher(made, bus))
+        assert made.outbox()[0].last_error == "OSError: reset by peer"
+        once(publisher(made, bus, timeout=0.05))
+        assert made.outbox()[0].last_error.startswith("TimeoutError")
+        assert made.outbox()[0].state == "queued"
+
+
+def test_resending_an_outbox_message_after_its_destinations_deduplication_window_is_logged(
+    app_db: AppDb,
+):
+    facts: list[str] = []
+    with shop(app_db) as made:
+        publish(made, ("a", None))
+        bus = Bus(lambda _message: NotDelivered("no") if len(bus.reached) == 1 else None)
+        bus.dedup_window_s = -1.0
+        loop = publisher(made, bus, on_event=lambda name, _fields: facts.append(name))
+        once(loop)
+        assert "publish.outside_window" not in facts, "the first time is no repeat"
+        once(loop)
+        assert "publish.outside_window" in facts
+
+
+# --- Destinations that are gone, slow, or silent -------------------------------------------------
+
+
+@pytest.mark.parametrize("cause", ["retry after", "gone", "shutdown"])
+def test_claimed_outbox_messages_are_released_unsent_on_shutdown_retry_after_or_410_gone(
+    app_db: AppDb, cause: str
+):
+    def respond(_message: OutgoingMessage) -> SendResult:
+        loop.set_stopping(is_stopping=cause == "shutdown")
+        return {
+            "retry after": NotDelivered("busy", timedelta(minutes=1)),
+            "gone": NotDelivered("410", kind="gone"),
+        }.get(cause, Delivered())
+
+    bus = Bus(respond)
+    with shop(app_db) as made:
+        publish(made, ("a", None), ("b", None), ("c", None))
+        loop = publisher(made, bus)
+        assert once(loop) == 3
+        assert len(bus.reached) == 1
+        assert sum(row.attempts for row in made.outbox()) == (cause == "retry after")
+        assert pump(publisher(made, Bus())) == (0 if cause == "gone" else 2)
+
+
+def test_a_worker_that_gets_no_notification_of_a_new_outbox_message_publishes_it_by_polling(
+    app_db: AppDb,
+):
+    with shop(app_db) as made:
+
+        async def live() -> None:
+            taken = asyncio.Event()
+
+            def respond(_message: OutgoingMessage) -> None:
+                taken.set()
+
+            life = WorkerRun(poll_s=0.05)
+            running = asyncio.ensure_future(dispatch([publisher(made, Bus(respond))], life))
+            await asyncio.to_thread(publish, made, ("a", None))
+            async with asyncio.timeout(60):
+                await taken.wait()
+            life.stop()
+            await running
+
+        asyncio.run(live())
+
+
+# --- Alerts --------------------------------------------------------------------------------------
+
+
+def raise_alert(made: Shop) -> None:
+    """Let a message fail permanently."""
+    publish(made, ("a", None))
+    pump(publisher(made, Bus(lambda _message: NotDelivered("no route", kind="undeliverable"))))
+
+
+def test_an_alert_is_retried_for_a_failing_sink_without_duplicates_for_a_healthy_sink(
+    app_db: AppDb,
+):
+    well, ill = [], []
+
+    def fail_twice(incident: Any) -> None:
+        ill.append(incident)
+        if len(ill) < 3:
+            raise OSError("down")
+
+    with shop(app_db) as made:
+        landed = made.process()
+        landed.on_incident(well.append)
+        landed.on_incident(fail_twice)
+        loop = loop_of(landed, "alert")
+        raise_alert(made)
+        for _ in range(4):
+            make_due(made)
+            once(loop)
+    assert (len(well), len(ill)) == (1, 3)
+    assert "no route" in json.dumps(well[0])
+
+
+def test_messages_that_keep_failing_share_an_incident_until_they_are_delivered(app_db: AppDb):
+    def count_subjects() -> list[int]:
+        listed, _ = app_db.transact(lambda conn: IncidentList(app_db.on(conn)).page())
+        return [incident["count"] for incident in listed]
+
+    bus = Bus(lambda _: NotDelivered("HTTP 401") if len(bus.reached) <= 20 else None)
+    with shop(app_db) as made:
+        loop, counts = publisher(made, bus, retries=None), []
+        publish(made, ("a", "1"), ("b", "2"))
+        with asyncio.Runner() as runner:
+            for _ in range(11):
+                runner.run(loop.run_once())
+                counts.append(count_subjects())
+    assert counts == [[]] * 8 + [[2], [2], []]

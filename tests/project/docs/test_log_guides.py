@@ -1,0 +1,284 @@
+"""The guides about aggregates and the event log."""
+
+import asyncio
+import json
+import re
+import runpy
+import sqlite3
+import sys
+from collections.abc import Mapping
+from contextlib import closing
+from pathlib import Path
+from uuid import UUID, uuid4
+
+import httpx
+import pytest
+from fastapi import FastAPI
+from starlette.testclient import TestClient
+
+import landed.log
+from landed import Key, Landed, aggregates
+from landed.aggregates import Store
+from landed.log import (
+    AggregateKey,
+    DeviceQueue,
+    Event,
+    NewEvent,
+    Read,
+    RetryPolicy,
+    Write,
+    connect,
+    fingerprint,
+)
+from tests.aggregates.shop import Card, Redeemed, Shop, evolve_card, issue, redeem
+from tests.project.docs.shop import Redemption
+from tests.support import forked
+from tests.support.pages import ROOT, Page
+
+pytestmark = pytest.mark.real_loop
+
+AGGREGATE_IMPORTS = {name: getattr(aggregates, name) for name in aggregates.__all__} | {
+    "Mapping": Mapping
+}
+PROTOCOL = "docs/reference/gateway.md"
+CLIENT = UUID(int=9)
+KEY = AggregateKey(UUID(int=1), UUID(int=2), UUID(int=3))
+
+
+async def append(log, count: int) -> None:
+    for version in range(count):
+        events = [Event.new(1, b"tea", client_seq=version + 1, event_id=None)]
+        await log.write(Write.to(KEY, events, client_id=CLIENT, expected_version=version))
+
+
+async def stored_values(log) -> list[bytes]:
+    return [one.value for batch in (await log.read(Read(KEY))).batches for one in batch.events]
+
+
+async def test_the_aggregates_examples_run():
+    page = Page("docs/log/aggregates.md", FastAPI=FastAPI, connect=landed.log.connect)
+    await page.run("class Card")
+    await page.run("import-7/3")
+    assert (page["before"].state.cents, len(page["events"])) == (5000, 2)
+    await page.run("def transfer")
+    assert (page["payer"].state.cents, page["payee"].state.cents) == (4400, 100)
+    await page["landed"].close()
+    await page.run("def post_redeem")
+    page = Page("docs/log/offline.md", **page.names)
+    page.placeholders["landed://log.example:10000"] = "sqlite:///cards.sqlite"
+    await asyncio.to_thread(lambda: page.run_sync("trusted.db", DeviceQueue=DeviceQueue))
+    transport = httpx.ASGITransport(page["app"])
+    async with httpx.AsyncClient(transport=transport, base_url="http://x") as http:
+        response = await http.post("/cards/gift-1/redeem?cents=1", headers={"Idempotency-Key": "1"})
+    assert response.json() == {"cents": 4699}
+    await page["landed"].close()
+
+
+async def test_the_unique_values_example_runs():
+    example = runpy.run_path(str(ROOT / "examples/unique_email.py"))
+    accounts, app = example["landed"], example["app"]
+    async with httpx.AsyncClient(transport=httpx.ASGITransport(app), base_url="http://x") as http:
+
+        async def send(url: str, method: str = "POST", key: str = "") -> httpx.Response:
+            return await http.request(method, url, headers={"Idempotency-Key": key or uuid4().hex})
+
+        (first,) = {(await send("/accounts", key="1")).json()["id"] for _ in range(2)}
+        assert [(await send("/accounts/b", "PUT")).status_code for _ in range(2)] == [200, 409]
+        claims = [f"/accounts/{first}/email?email=A@x", "/accounts/b/email?email=a@x"]
+        statuses = [one.status_code for one in await asyncio.gather(*map(send, claims))]
+        assert sorted(statuses) == [200, 409]
+        await send(claims[statuses.index(200)] + ".org")
+        assert (await send(claims[statuses.index(409)])).status_code == 200
+        assert (await send("/accounts/c/email?email=c@x")).status_code == 404
+    await accounts.close()
+
+
+async def test_the_example_of_aggregate_event_handlers_runs(shop):
+    @shop.landed.effect(key="{id}", on_unknown="incident")
+    async def send_receipt(api, id: str, card: str): ...
+
+    store = Store(shop.landed)
+    cards = store.aggregate("card", Card(), evolve_card)
+    names = {"store": store, "cards": cards, "Redeemed": Redeemed, "send_receipt": send_receipt}
+    page = Page("docs/log/projections.md", **shop.names | AGGREGATE_IMPORTS | names)
+    await page.run("async def record_redemption")
+    async with shop.database():
+        await shop.landed.start()
+        await store.execute(cards["gift-1"], redeem, 0, key=Key.shared("1"))
+        await shop.landed.worker().run_until_idle()
+        assert await shop.column(Redemption.version) == [1]
+        await shop.landed.close()
+
+
+async def test_the_example_of_an_upcast_runs():
+    old = Shop("sqlite:///log.sqlite")
+    await old.store.execute(old.cards["gift-1"], redeem, 0, key=Key.shared("1"))
+    await old.landed.close()
+    page = Page("docs/log/aggregates.md", **AGGREGATE_IMPORTS)
+    await page.run("def cents_to_amount")
+    spent, new = page["Spent"], Landed("shop")
+
+    def evolve(card: Card, event: spent) -> Card:
+        return Card(event.amount + 7)
+
+    store = Store(new, "sqlite:///log.sqlite")
+    assert (await store.load(store.aggregate("card", Card(), evolve)["gift-1"])).state == Card(7)
+    await new.close()
+
+
+async def test_the_two_releases_of_a_rename_read_each_others_events():
+    page = Page("docs/log/aggregates.md", **AGGREGATE_IMPORTS, Card=Card)
+    await page.run("not written yet")
+    prepared, evolve_prepared = page["Spent"], page["evolve"]
+    await page.run("import readable_by_older_code")
+    renamed = page["Spent"]
+
+    def evolve_renamed(card: Card, event: renamed) -> Card:
+        return Card(card.cents - event.amount)
+
+    releases = [(evolve_prepared, prepared(cents=5)), (evolve_renamed, renamed(amount=5))] * 2
+    for count, (evolve, event) in enumerate(releases, 1):
+        store = Store(release := Landed("shop"), "sqlite:///log.sqlite")
+        card = store.aggregate("card", Card(), evolve)["gift-1"]
+        spent = await store.execute(card, record, event, key=Key.shared(str(count)))
+        await release.close()
+        assert spent.state == Card(-5 * count)
+
+
+@pytest.mark.parametrize("cents", [None, -9, 1])
+@pytest.mark.parametrize("amount", [None, -9, 2, 999])
+def test_no_fields_of_a_client_bypass_the_check_or_break_the_upcast_of_a_rename(cents, amount):
+    page = Page("docs/log/aggregates.md", **AGGREGATE_IMPORTS, Card=Card)
+    page.names["Rejected"] = landed.Rejected
+    page.run_sync("not written yet")
+    store, app = Store(first := Landed("shop", caller="anonymous"), "sqlite:///log"), FastAPI()
+    card = store.aggregate("card", Card(10), page["evolve"])["gift-1"]
+    gateway = store.offline_gateway(
+        events=[page["Spent"]], key=lambda *_: card, check=page["check"]
+    )
+    app.include_router(gateway.fastapi_router())
+    data = {"cents": cents, "amount": amount}
+    event = {"id": str(CLIENT), "type": "redeemed", "ms": 1, "data": data}
+    upload = {"user": "anonymous", "device": str(CLIENT), "name": "gift-1", "events": [event]}
+    TestClient(app).post("/events", json=upload).raise_for_status()
+    left = 8 if amount == 2 else 9 if (cents, amount) == (1, None) else 10
+    assert store.load_sync(card).state == Card(left)
+    first.close_sync()
+
+    page.run_sync("import readable_by_older_code")
+    renamed = page["Spent"]
+
+    def evolve(card: Card, event: renamed) -> Card:
+        return Card(card.cents - event.amount)
+
+    store = Store(second := Landed("shop"), "sqlite:///log")
+    assert store.load_sync(store.aggregate("card", Card(10), evolve)["gift-1"]).state == Card(left)
+    second.close_sync()
+
+
+def record(_card: Card, event: aggregates.Event) -> list[aggregates.Event]:
+    return [event]
+
+
+async def test_the_log_server_url_example_runs():
+    """Nothing connects here. The server's own tests cover TLS and keys."""
+    page = Page("docs/log/storage.md", Store=Store, landed=Landed("shop"))
+    await page.run("landed+tls://")
+    await page["landed"].close()
+
+
+async def test_the_statement_that_backs_up_a_sqlite_log_runs():
+    text = (ROOT / "docs/log/storage.md").read_text("utf-8")
+    (back_up,) = re.findall(r"```sql\n(.*?)```", text, re.DOTALL)
+    async with await landed.log.connect("sqlite:///log.db") as log:
+        await append(log, 3)
+        with closing(sqlite3.connect("log.db")) as db:
+            db.execute(back_up)
+        original = await log.info()
+    async with await landed.log.connect("sqlite:///backup.db") as backup:
+        assert await backup.info() == original
+        assert await stored_values(backup) == [b"tea"] * 3
+
+
+async def stock_page(log) -> Page:
+    def change_fingerprint(type_major, id, count):
+        return fingerprint("change", ("type", type_major), ("item", id), ("count", count))
+
+    names = {name: getattr(landed.log, name) for name in landed.log.__all__}
+    page = Page("docs/log/writes.md", **names, SIGNS={1: 1}, log=log, key=KEY)
+    await page.run(
+        "class Stock", count_of=lambda one: int(one.value), change_fingerprint=change_fingerprint
+    )
+    for _ in range(2):
+        await page.run(
+            "loop.execute(",
+            CLIENT_ID=str(CLIENT),
+            idempotency_key="1",
+            request_fingerprint=change_fingerprint(1, KEY.id, 3),
+            decide=lambda left: NewEvent(1, b"3"),
+            respond=lambda left, version: left,
+        )
+    return page
+
+
+async def test_the_example_of_running_a_command_directly_on_the_event_log_stores_its_event():
+    async with await landed.log.connect("memory:") as log:
+        assert (await stock_page(log))["outcome"].result == 3
+        assert await stored_values(log) == [b"3"]
+
+
+async def test_the_example_of_a_shared_state_on_postgres_runs(postgres_url):
+    async with await connect(postgres_url) as log:
+        names = (await stock_page(log)).names
+        page = Page("docs/log/writes.md", **names, policy=RetryPolicy())
+        page.placeholders["postgresql://app@db/shop"] = postgres_url
+        page.placeholders["policy=policy)"] = "policy=policy); found = await loop.read_state(key)"
+        await page.run("PostgresProjection(")
+    assert page["found"].state == 3
+
+
+def test_the_example_of_a_projection_into_application_tables_runs():
+    page = Page("docs/log/projections.md")
+    Path("cards.py").write_text(page.source("store.projection("))
+    rebuild = "-m landed projection rebuild balances --app cards:landed --yes"
+    for arguments, shown in (
+        ("cards.py", "500"),
+        (rebuild, "Rebuilt balances from 1 events"),
+        ("cards.py", "500"),
+    ):
+        done = forked.run([sys.executable, *arguments.split()], timeout=60)
+        assert done.stdout == f"{shown}\n", done.stderr
+
+
+def test_the_examples_of_the_gateway_and_its_device_run(capsys, monkeypatch):
+    def forward(_transport, request: httpx.Request) -> httpx.Response:
+        response = client.post(
+            request.url.path, content=request.read(), headers=dict(request.headers)
+        )
+        return httpx.Response(response.status_code, content=response.content)
+
+    shop = Shop("memory:", caller="anonymous")
+    store, card, client = shop.store, shop.cards["gift-1"], TestClient(app := FastAPI())
+    monkeypatch.setattr(httpx.HTTPTransport, "handle_request", forward)
+    store.execute_sync(card, issue, 1_000, key=Key.shared("1"))
+    page = Page("docs/log/offline.md", store=store, cards=shop.cards, app=app, Redeemed=Redeemed)
+    page.run_sync("store.offline_gateway(")
+    page.run_sync("till.db", user="anonymous", token="")
+    http = page["http"]
+    with closing(http), DeviceQueue.open("till.db", user="anonymous") as queue:
+        queue.save(lambda tx: tx.execute("CREATE TABLE sales (id, product)"))
+        queue.add("gift-1", Redeemed(-5))
+        page.run_sync("def save_sale", queue=queue)
+        queue.sync(http)
+        page.run_sync("queue.abandon(")
+        assert queue.sync(http).left == 0
+    assert capsys.readouterr().out.startswith("gift-1 invalid_amount")
+    assert store.load_sync(card).state.cents == 400
+    with closing(sqlite3.connect("till.db")) as db:
+        assert db.execute("SELECT product FROM sales").fetchall() == [("espresso",)]
+
+    request, result = re.findall(r"```json\n(.*?)```", (ROOT / PROTOCOL).read_text(), re.DOTALL)
+    upload = json.loads(request) | {"user": "anonymous", "tenant": None}
+    response = client.post("/offline/events", json=upload).json()
+    assert response == json.loads(result) | {"cursor": response["cursor"]}
+    shop.landed.close_sync()

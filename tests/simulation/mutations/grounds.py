@@ -1,0 +1,94 @@
+"""The kinds of simulated runs in which mutations are detected."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import replace
+from functools import partial
+from random import Random
+from typing import Final
+
+from demo.banking.domain import Deposit, Transfer
+from tests.simulation.fleet.explore import simulate
+from tests.simulation.fleet.plan import RunPlan, draw, guaranteed
+from tests.simulation.mutations.mutation import Ground
+from tests.simulation.shop.databases import open_database
+from tests.simulation.shop.generator import generate
+from tests.simulation.shop.run import run
+
+
+def _two_replicas(seed: int) -> RunPlan:
+    """The fleet in which a rule is broken: what one of these cannot show needs another ground."""
+    return draw(seed, replicas=2, engine="memory")
+
+
+def _on_a_file(seed: int) -> RunPlan:
+    """The same fleet, with its log in a file."""
+    return draw(seed, replicas=2, engine="sqlite")
+
+
+def _with_power_cuts(seed: int) -> RunPlan:
+    """The log is in a file, and the only fault of its machine is a power cut during a flush."""
+    return replace(
+        _on_a_file(seed), disturbances=("crash_torn",), disturb_every_s=0.02, is_mortal=True
+    )
+
+
+def _beside_a_foreign_writer(seed: int) -> RunPlan:
+    """Two callers with one request each on one account, lost responses, and a foreign writer.
+
+    Its sequence and event id seldom equal a contested one of the fleet's; with so few requests they do.
+    """
+    plan = _two_replicas(seed)
+    account = plan.accounts[0]
+    requests = [
+        replace(request, order=Deposit(account, request.order.amount_cents))
+        if isinstance(request.order, Transfer) or request.guarantor
+        else replace(request, order=replace(request.order, account=account))
+        for callers in plan.callers
+        for request in callers
+    ]
+    callers = tuple((request,) for request in requests[:2])
+    faults = replace(plan.faults, lose_after=0.25, silence=0.0)
+    return replace(
+        plan,
+        accounts=(account,),
+        callers=callers,
+        has_foreign_writer=True,
+        faults=faults,
+        tries_max=6,
+    )
+
+
+def _on_one_slow_aggregate(seed: int) -> RunPlan:
+    """Both random writers at one aggregate, while flushes take long: their changes meet in flight."""
+    plan = _two_replicas(seed)
+    faults = replace(plan.faults, executor_s=(0.05, 0.2))
+    return replace(
+        plan, writer_keys=plan.writer_keys[:1], operations_max=30, pause_s=0.05, faults=faults
+    )
+
+
+def _with_guarantors(seed: int) -> RunPlan:
+    """Callers that hardly pause, and whose withdrawals depend on each other's accounts."""
+    plan = guaranteed(_two_replicas(seed), Random(seed))
+    return replace(plan, pause_s=0.01, writer_keys=())
+
+
+def _simulate_fleet(draw_plan: Callable[[int], RunPlan], seed: int) -> dict[str, str]:
+    violations = simulate(draw_plan(seed), is_reported=False).violations
+    return {one.invariant.replace(" ", "_"): one.sentence for one in violations}
+
+
+def _simulate_shop(seed: int) -> dict[str, str]:
+    with open_database("sqlite") as database:
+        return dict(run(generate(seed), database).violations)
+
+
+FLEET: Final[Ground] = partial(_simulate_fleet, _two_replicas)
+FILE: Final[Ground] = partial(_simulate_fleet, _on_a_file)
+POWER_CUTS: Final[Ground] = partial(_simulate_fleet, _with_power_cuts)
+BESIDE: Final[Ground] = partial(_simulate_fleet, _beside_a_foreign_writer)
+GUARANTEED: Final[Ground] = partial(_simulate_fleet, _with_guarantors)
+CROWDED: Final[Ground] = partial(_simulate_fleet, _on_one_slow_aggregate)
+SHOP: Final[Ground] = _simulate_shop

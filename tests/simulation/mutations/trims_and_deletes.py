@@ -1,0 +1,254 @@
+"""Rules of trims, deletes, batches and what is looked up again, broken."""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Sequence
+from functools import partial
+from typing import Any, Final
+
+from msgspec.structs import replace
+
+from landed.log.model import Lifecycle, Trimmed
+from landed.log.model import validation as validation_module
+from landed.log.storage.group_commit import writer
+from landed.log.storage.group_commit.uncommitted import Group, UncommittedState
+from landed.log.storage.group_commit.writer import GroupCommitWriter
+from landed.log.storage.interface import Stored
+from landed.log.storage.memory import MemoryStore
+from landed.log.storage.sqlite.store import SqliteStore
+from tests.simulation.mutations.grounds import CROWDED, FILE, FLEET, POWER_CUTS
+from tests.simulation.mutations.mutation import Mutation, Swap, mutation
+
+_rule: Final = partial(mutation, ground=FLEET)
+_in_a_file: Final = partial(mutation, ground=FILE)
+_AT_ONCE: Final = "at_the_moment"
+
+
+@_rule(
+    rule="A trim never lowers the first readable version",
+    patch="a trim always sets the first readable version",
+    caught_by=_AT_ONCE,
+)
+def floor_moves_down(swap: Swap) -> None:
+    judge = swap.sound(writer, "validate_trim")
+
+    class Sunk:
+        def __init__(self, uncommitted: Any) -> None:
+            self._uncommitted = uncommitted
+
+        def head(self, key: Any) -> Any:
+            head = self._uncommitted.head(key)
+            return replace(head, first_version=0) if head.lifecycle is Lifecycle.LIVE else head
+
+    def sinking(trim: Any, uncommitted: Any, **rest: Any) -> Any:
+        return judge(trim, Sunk(uncommitted), **rest)
+
+    swap(writer, "validate_trim", sinking)
+
+
+@_rule(
+    rule="A trim is acknowledged only when it is durable, even if it changes nothing",
+    patch="a trim to a version that is in flight is acknowledged immediately",
+    caught_by=_AT_ONCE,
+    ground=CROWDED,
+)
+def trim_reported_in_flight(swap: Swap) -> None:
+    swap(GroupCommitWriter, "_acknowledge_noop_trim", lambda self, trim, done: done(Trimmed()))
+
+
+@_rule(
+    rule="Trimmed versions are never returned",
+    patch="a page may start below the first readable version",
+    caught_by=_AT_ONCE,
+)
+def trimmed_is_shown(swap: Swap) -> None:
+    visible = UncommittedState.visible
+
+    def without_first_version(self: UncommittedState, key: Any) -> Any:
+        head = visible(self, key)
+        return replace(head, first_version=1) if head.lifecycle is Lifecycle.LIVE else head
+
+    swap(UncommittedState, "visible", without_first_version)
+
+
+@_rule(
+    rule="A delete frees no sequence, so an earlier write is still rejected as a duplicate",
+    patch="a delete forgets its aggregate's highest sequences",
+    caught_by=_AT_ONCE,
+)
+def delete_forgets_sequences(swap: Swap) -> None:
+    publish = UncommittedState.publish
+
+    def forgetful(self: UncommittedState, group: Any) -> None:
+        publish(self, group)
+        dead = {key for key, head in group.heads.items() if head.lifecycle is Lifecycle.DELETED}
+        for key in dead:
+            self._states[key].highest_seq = 0
+        for pair in [pair for pair in self._sequences if pair[0] in dead]:
+            self._sequences[pair] = 0
+
+    swap(UncommittedState, "publish", forgetful)
+
+
+@_rule(
+    rule="An aggregate that continues after a delete never reuses a version",
+    patch="every recreated aggregate starts at version 1",
+    caught_by=_AT_ONCE,
+)
+def life_begins_anew(swap: Swap) -> None:
+    appended = swap.sound(validation_module, "_appended")
+
+    def anew(head: Any, *rest: Any) -> Any:
+        return appended(replace(head, allow_continuation=False), *rest)
+
+    swap(validation_module, "_appended", anew)
+
+
+@_rule(
+    rule="A permanently deleted aggregate is never written again",
+    patch="a write reopens it",
+    caught_by=_AT_ONCE,
+)
+def closed_is_opened(swap: Swap) -> None:
+    existence = swap.sound(validation_module, "_check_existence")
+
+    def opening(part: Any, head: Any) -> Any:
+        return existence(part, replace(head, allow_recreate=True))
+
+    swap(validation_module, "_check_existence", opening)
+
+
+@_rule(
+    rule="Events from before a delete are never returned",
+    patch="the store does not separate the generations of a key",
+    caught_by=_AT_ONCE,
+)
+def old_life_is_shown(swap: Swap) -> None:
+    take, read = MemoryStore._take, MemoryStore.read
+
+    def one_life(self: MemoryStore, staged: Any) -> None:
+        take(self, staged)
+        lives = [
+            lifecycle for (key, _), lifecycle in self._generations.items() if key == staged.key
+        ]
+        if len(lives) > 1 and staged.events is not None and staged.head.version == 1:
+            lives[-1].update({v: b for v, b in lives[-2].items() if v > 1})
+
+    def reading(self: MemoryStore, requested: Any, head: Any, budget: int) -> Any:
+        lifecycle = self._generations.get((requested.key, head.generation), {})
+        return read(self, requested, replace(head, version=max([head.version, *lifecycle])), budget)
+
+    swap(MemoryStore, "_take", one_life)
+    swap(MemoryStore, "read", reading)
+
+
+@_rule(
+    rule="All events of a batch are numbered and stored",
+    patch="the last of several events is left out",
+    caught_by=_AT_ONCE,
+)
+def batch_cut_short(swap: Swap) -> None:
+    add = Group.add_write
+
+    def cutting(self: Group, write: Any, *rest: Any) -> int:
+        short = [part._replace(events=part.events[:-1] or part.events) for part in write.parts]
+        return add(self, write._replace(parts=tuple(short)), *rest)
+
+    swap(Group, "add_write", cutting)
+
+
+@_rule(
+    rule="Only dead data is reclaimed",
+    patch="reclaiming also removes the first readable version",
+    caught_by=_AT_ONCE,
+)
+def reclaimed_too_far(swap: Swap) -> None:
+    reclaim = MemoryStore.reclaim
+
+    def greedy(self: MemoryStore, **_options: bool) -> int:
+        for at, (key, generation, below) in enumerate(self._dead):
+            self._dead[at] = key, generation, below + 1
+        return reclaim(self)
+
+    swap(MemoryStore, "reclaim", greedy)
+
+
+@_in_a_file(
+    rule="All parts of a write survive a crash together",
+    patch="a group is committed in two transactions",
+    caught_by=_AT_ONCE,
+    ground=POWER_CUTS,
+)
+def committed_in_two(swap: Swap) -> None:
+    commit = SqliteStore.commit
+
+    def halves(self: SqliteStore, group: Sequence[Any]) -> None:
+        commit(self, group[: len(group) // 2 or 1])
+        if len(group) > 1:
+            commit(self, group[len(group) // 2 :])
+
+    swap(SqliteStore, "commit", halves)
+
+
+def _looked_up_without(swap: Swap, **lost: Any) -> None:
+    """Let the file's store find heads that lack something."""
+    load = SqliteStore.load
+
+    def lossy(self: SqliteStore, keys: Any, pairs: Any) -> Stored:
+        stored = load(self, keys, pairs)
+        heads = {key: replace(head, **lost) for key, head in stored.heads.items()}
+        return stored._replace(heads=heads)
+
+    swap(SqliteStore, "load", lossy)
+
+
+@_in_a_file(
+    rule="The first readable version survives a restart",
+    patch="a head that is loaded has no first readable version",
+    caught_by=_AT_ONCE,
+)
+def floor_forgotten(swap: Swap) -> None:
+    _looked_up_without(swap, first_version=1)
+
+
+@_in_a_file(
+    rule="The last event number is loaded with its aggregate",
+    patch="a head that is loaded lacks its last event_seq",
+    caught_by="versions_have_no_gap",
+)
+def last_event_forgotten(swap: Swap) -> None:
+    _looked_up_without(swap, event_seq=0)
+
+
+@_rule(
+    rule="A head with a change in flight is not evicted, because reloading it would return stale state",
+    patch="heads are evicted by age alone",
+    caught_by=_AT_ONCE,
+)
+def head_dropped_in_flight(swap: Swap) -> None:
+    evict = UncommittedState.evict
+
+    def by_age(self: UncommittedState, needed: Any) -> None:
+        flying, self._pending = self._pending, deque()
+        evict(self, needed)
+        self._pending = flying
+
+    swap(UncommittedState, "evict", by_age)
+
+
+TRIMS_AND_DELETES: Final[tuple[Mutation, ...]] = (
+    batch_cut_short,
+    committed_in_two,
+    floor_moves_down,
+    trim_reported_in_flight,
+    trimmed_is_shown,
+    floor_forgotten,
+    delete_forgets_sequences,
+    life_begins_anew,
+    closed_is_opened,
+    old_life_is_shown,
+    reclaimed_too_far,
+    last_event_forgotten,
+    head_dropped_in_flight,
+)

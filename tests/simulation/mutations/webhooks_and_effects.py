@@ -1,0 +1,599 @@
+"""Broken rules of webhooks, jobs, effects, outboxes and operations, which the model test must detect."""
+
+from __future__ import annotations
+
+from typing import Any, Final
+from uuid import uuid4
+
+from msgspec import structs
+
+from landed._internal.fingerprint import keyed_digest
+from landed.cli import doctor
+from landed.db.commit_guard import CommitGuard
+from landed.effects import enqueuing
+from landed.effects.call import invocation
+from landed.effects.loops import attempt_runner
+from landed.effects.loops.attempt_runner import Attempts
+from landed.effects.loops.reconciler import Reconciler
+from landed.effects.rules import outcomes, transitions
+from landed.effects.rules.states import Ambiguous, NotExecuted, TombstoneWritten
+from landed.effects.rules.transitions import TABLE, Trigger
+from landed.effects.store import attempts, lookups, next_step, ordering, records, state_changes
+from landed.idempotency.records import Claim
+from landed.inbox import broker, catch_up, classification, provider, receipts, signatures, source
+from landed.inbox.classification import IgnoredEvent, QuarantinedEvent
+from landed.ops import releases
+from landed.ops.data import erasure
+from landed.ops.replays import retained
+from landed.ops.triage import incident_text, resolution
+from landed.outbox.publisher import Publisher
+from landed.outbox.sinks import Delivered
+from landed.outbox.topic import Topic
+from landed.worker import jobs
+from landed.worker.definitions import attempt_scope
+from landed.worker.dispatch import shared_limits
+from landed.worker.dispatch.dispatcher import QueueRunner
+from landed.worker.dispatch.loops import Grace
+from landed.worker.execution import non_atomic_caller
+from landed.worker.execution.failures import FailureRecorder
+from landed.worker.execution.non_atomic_caller import NonAtomicCaller
+from landed.worker.store import claims as queue
+from landed.worker.store import incidents, tasks
+from landed.worker.transaction import sessions
+from tests.simulation.mutations.grounds import SHOP
+from tests.simulation.mutations.mutation import Break, Mutation, Swap, mutation
+
+HANDLING: Final[list[Mutation]] = []
+
+
+def _rule(rule: str, patch: str, caught_by: str) -> Any:
+    def register(breaks: Break) -> Mutation:
+        describe = mutation(rule=rule, patch=patch, caught_by=caught_by, ground=SHOP)
+        HANDLING.append(describe(breaks))
+        return HANDLING[-1]
+
+    return register
+
+
+_ONCE: Final = "effect_executes_once"
+_ENDS: Final = "work_ends_or_has_an_incident"
+
+
+# --- Requests and events
+
+
+@_rule(
+    "A repeated request receives the stored response", "no key is stored", "request_commits_once"
+)
+def key_not_stored(swap: Swap) -> None:
+    swap(Claim, "complete", lambda claim, conn, _: claim.discard(conn) or True)
+
+
+@_rule(
+    "A delivery is authenticated before it is processed",
+    "every signature passes",
+    "only_authentic_events_are_accepted",
+)
+def signature_not_compared(swap: Swap) -> None:
+    swap(signatures, "_matching", lambda secrets, signed, values: secrets[0][0])
+
+
+@_rule("A receipt and its tasks are one transaction", "the tasks are left for later", _ENDS)
+def receipt_without_outbox(swap: Swap) -> None:
+    swap(receipts, "enqueue", lambda db, stored, positions, *others: tasks.add(db, [], *others))
+
+
+@_rule(
+    "A redelivery is recognized by the event's identity",
+    "every delivery counts as another event",
+    "task_commits_once",
+)
+def delivery_is_the_identity(swap: Swap) -> None:
+    swap(receipts, "identity_of", lambda db, arrival: keyed_digest(b"key", uuid4().bytes))
+
+
+@_rule(
+    "The same event with a different payload opens an incident",
+    "a redelivery is never compared with the first delivery",
+    _ENDS,
+)
+def repeats_not_compared(swap: Swap) -> None:
+    def seen(db: Any, arrival: Any, known: Any) -> receipts.DuplicateReceipt:
+        return receipts.DuplicateReceipt(known.receipt_id, known.disposition)
+
+    swap(receipts, "_classify_redelivery", seen)
+
+
+@_rule("An event of an unsupported type is quarantined", "it is ignored", _ENDS)
+def unsupported_is_ignored(swap: Swap) -> None:
+    classify = swap.sound(receipts, "classify")
+
+    def ignoring(*args: Any, **rest: Any) -> Any:
+        found = classify(*args, **rest)
+        return IgnoredEvent("not ours") if isinstance(found, QuarantinedEvent) else found
+
+    swap(receipts, "classify", ignoring)
+
+
+@_rule(
+    "A quarantine opens an incident in the same transaction",
+    "no incident is opened",
+    "stored_records_are_consistent",
+)
+def no_incident_is_opened(swap: Swap) -> None:
+    swap(incidents, "open_incident", lambda db, incident: None)
+
+
+@_rule("A volatile field may differ in a repeat", "it is compared", "incident_is_true")
+def volatile_is_compared(swap: Swap) -> None:
+    swap(classification, "_without", lambda document, paths: document)
+
+
+@_rule("Every change notice is handled", "a repeat is a duplicate", _ENDS)
+def notice_is_a_duplicate(swap: Swap) -> None:
+    swap.edit(provider.notice, "secrets.token_hex(12)", "0")
+
+
+@_rule("The notices about one object are handled in order", "they have no key", "order_is_kept")
+def notices_are_unordered(swap: Swap) -> None:
+    swap.edit(source.Source._order_key, 'event.id.rpartition("/")[0]', "None")
+
+
+@_rule("A message is read again after an outage of decode=", "it is quarantined", _ENDS)
+def decode_outage_is_final(swap: Swap) -> None:
+    swap(broker, "_is_outage", lambda error: False)
+
+
+@_rule("A redelivered tombstone is a duplicate", "it gets a new id", "task_commits_once")
+def tombstone_is_repeated(swap: Swap) -> None:
+    swap.edit(broker.Inbox._read_tombstone, "{_sent_us(message)}", "{secrets.token_hex()}")
+
+
+@_rule("Catching up continues where it stopped", "it reads only the last minute", _ENDS)
+def catch_up_skips(swap: Swap) -> None:
+    swap.edit(catch_up.CatchUpLoop._begin, "range(claimed.done_s", "range(self._until_s - 60")
+
+
+# --- Handlers and jobs
+
+
+@_rule(
+    "Default retries continue after the incident has opened",
+    "the task is parked",
+    "default_retries_outlast_an_outage",
+)
+def default_retries_stop(swap: Swap) -> None:
+    swap.edit(FailureRecorder._retry, " and task.handler.limits.retries is not None", "")
+
+
+@_rule("An expired lease counts as an attempt", "it is not counted", "crashes_are_bounded")
+def lost_claims_not_counted(swap: Swap) -> None:
+    swap(queue, "count_expired_leases", lambda db, claims: claims)
+
+
+@_rule(
+    "An effect has one record per key, whatever enqueues it",
+    "the cause becomes part of the key",
+    _ONCE,
+)
+def effect_of_an_event(swap: Swap) -> None:
+    request = records.request
+
+    def bound(db: Any, intent: Any, **rest: Any) -> Any:
+        key = f"{intent.effect_key}/{intent.cause.id}"
+        return request(db, structs.replace(intent, effect_key=key), **rest)
+
+    swap(records, "request", bound)
+
+
+# --- Attempts
+
+
+@_rule(
+    "An effect runs as the tenant that enqueued it",
+    "it runs as another tenant",
+    "only_committed_work_runs",
+)
+def wrong_tenant(swap: Swap) -> None:
+    activate = swap.sound(invocation, "activate_tenant")
+    swap(
+        invocation, "activate_tenant", lambda tenants, tenant: activate(tenants, tenant and "other")
+    )
+
+
+@_rule("A timeout is unknown, never a failure", "it counts as not executed", _ONCE)
+def timeout_is_failure(swap: Swap) -> None:
+    sent = Attempts._sent
+
+    async def certain(self: Any, *args: Any, **rest: Any) -> Any:
+        outcome = await sent(self, *args, **rest)
+        return NotExecuted() if isinstance(outcome, Ambiguous) else outcome
+
+    swap(Attempts, "_sent", certain)
+
+
+@_rule(
+    "Every attempt sends the same idempotency key",
+    "every attempt has a new one",
+    "effect_keeps_its_key",
+)
+def fresh_key(swap: Swap) -> None:
+    swap.edit(
+        attempt_runner.headers_of, "effect.sent_key", "effect.sent_key.int + begun.attempt_no"
+    )
+
+
+@_rule(
+    "An unknown outcome is resent only if the provider makes that safe",
+    "it is always resent",
+    _ONCE,
+)
+def resent_regardless(swap: Swap) -> None:
+    for module in (transitions, next_step):
+        swap(module, "may_resend", lambda *args, **rest: True)
+    swap(attempts, "resend_limit_us", lambda *args: None)
+
+
+@_rule(
+    "An unknown outcome is not resent once its key may have expired",
+    "the provider's key retention is ignored",
+    _ONCE,
+)
+def resent_after_the_key_was_forgotten(swap: Swap) -> None:
+    for module in (transitions, attempts):
+        swap(module, "resend_limit_us", lambda *args: None)
+
+
+@_rule(
+    "'Not found' proves nothing until the request is certain to be visible",
+    "a lookup is trusted at once",
+    _ONCE,
+)
+def absence_is_proof(swap: Swap) -> None:
+    swap.edit(transitions.final_absence, "checked_us - _us(lookup.lag)", "2**62")
+
+
+@_rule("An abandoned attempt has an unknown outcome", "it is retried", _ONCE)
+def abandoned_is_retried(swap: Swap) -> None:
+    row = TABLE[Trigger.ABANDONED].replace("unknown", "retry")
+    swap(transitions, "TABLE", {**TABLE, Trigger.ABANDONED: row})
+    swap(transitions, "is_unknown_outcome", lambda outcome: isinstance(outcome, Ambiguous))
+
+
+@_rule("A late success confirms its effect", "it is dropped", "response_is_not_discarded")
+def late_success_dropped(swap: Swap) -> None:
+    swap(attempts, "_apply", lambda db, effect, *rest: effect.state)
+
+
+@_rule(
+    "A cancellation is remembered in every state",
+    "it is forgotten unless it succeeds at once",
+    "nothing_begins_out_of_time",
+)
+def cancellation_forgotten(swap: Swap) -> None:
+    swap.edit(state_changes.cancel, "if not effect.is_cancel_requested:", "if False:")
+
+
+@_rule(
+    "An effect is tombstoned only when the provider confirms it",
+    "the tombstone is stored locally, and never requested",
+    "outcome_is_true",
+)
+def tombstone_not_requested(swap: Swap) -> None:
+    async def recorded(self: Any, case: Any) -> Any:
+        return TombstoneWritten()
+
+    swap(Reconciler, "_run_tombstone", recorded)
+
+
+@_rule("A rejection that the application does not receive opens an incident", "it does not", _ENDS)
+def rejection_not_reported(swap: Swap) -> None:
+    swap(state_changes, "report_rejection", lambda db, effect: None)
+
+
+@_rule(
+    "An effect that waits for an operator is checked rarely",
+    "it is checked twice a second",
+    "waiting_costs_nothing",
+)
+def waiting_is_polled(swap: Swap) -> None:
+    swap(state_changes, "RECHECK_US", 500_000)
+
+
+# --- Order
+
+
+@_rule("An ordered effect carries its version", "the fence is not sent", "order_is_kept")
+def fence_not_sent(swap: Swap) -> None:
+    swap.edit(attempt_runner.headers_of, "contract.fence is not None", "False")
+
+
+@_rule("Done functions follow the order of their effects", "they have no order", "order_is_kept")
+def done_is_unordered(swap: Swap) -> None:
+    swap.edit(state_changes._done_task, "order_key=effect.order_key", "order_key=None")
+
+
+@_rule("A finished effect wakes its successor", "the successor sleeps on", _ENDS)
+def successor_not_woken(swap: Swap) -> None:
+    swap.edit(ordering.wake_successors, "for effect in ordered:", "for effect in ():")
+
+
+# --- Outboxes
+
+
+@_rule("A message is delivered only when its sink confirms it", "every result counts", _ENDS)
+def delivered_without_proof(swap: Swap) -> None:
+    attempt = Publisher._attempt
+
+    async def believing(self: Any, row: Any) -> Any:
+        result, trace = await attempt(self, row)
+        return Delivered({}) if getattr(result, "kind", None) == "failed" else result, trace
+
+    swap(Publisher, "_attempt", believing)
+
+
+@_rule(
+    "A slow message does not hold up other keys",
+    "nothing is claimed while a message is being sent",
+    "healthy_work_is_not_delayed",
+)
+def one_message_at_a_time(swap: Swap) -> None:
+    swap.edit(Publisher.capacity, "held >= self._settings.concurrency", "held")
+
+
+@_rule(
+    "A handler's messages get their ids from its event",
+    "a replay publishes under new ids",
+    "message_keeps_its_id",
+)
+def message_id_not_derived(swap: Swap) -> None:
+    swap.edit(Topic._store, "tx.cause.ids", "None")
+
+
+# --- Limits and debouncing
+
+
+@_rule("A debounced call joins the pending job", "it creates another", "pending_job_is_unique")
+def pending_job_ignored(swap: Swap) -> None:
+    swap(tasks, "lock_last_idle", lambda *args, **rest: None)
+
+
+@_rule("Workers share a concurrency limit", "each counts only its own tasks", "limits_are_kept")
+def slots_not_shared(swap: Swap) -> None:
+    swap(shared_limits, "find_leases", lambda *args: set())
+
+
+@_rule("Workers share a rate limit", "each ignores the calls of the others", "limits_are_kept")
+def rate_not_shared(swap: Swap) -> None:
+    swap.edit(shared_limits.RateLimit._request, "grants[:place]]", "()]")
+
+
+# --- Operators
+
+
+@_rule("A worker starts no paused work", "it ignores every pause", "paused_work_does_not_begin")
+def pause_ignored(swap: Swap) -> None:
+    swap(QueueRunner, "_set_paused", lambda *args: False)
+
+
+@_rule(
+    "An incident says whether Landed may send the effect again",
+    "it always says that nothing is sent",
+    "incident_is_true",
+)
+def incident_promises_rest(swap: Swap) -> None:
+    swap(incident_text, "_describe_next", lambda *args: " It is not sent again until you decide.")
+
+
+@_rule(
+    "An incident offers only the actions that its effect allows",
+    "it always offers a retry",
+    "offered_action_works",
+)
+def retry_always_offered(swap: Swap) -> None:
+    swap(incident_text, "actions_of", lambda *args: (*next_step.actions_of(*args), "retry"))
+
+
+@_rule(
+    "An operator's repeated request takes effect once",
+    "every request is a new action",
+    "action_applies_once",
+)
+def action_repeated(swap: Swap) -> None:
+    swap(resolution, "_action_id", lambda actor, key: uuid4())
+
+
+@_rule("A replay handles every selected event", "it skips the first", "replay_is_complete")
+def replay_skips_an_event(swap: Swap) -> None:
+    swap.edit(retained.Replay.items, "return self._ids", "return self._ids[1:]")
+
+
+@_rule("An erasure clears the keys of tasks", "they stay", "erased_text_is_gone")
+def keys_not_erased(swap: Swap) -> None:
+    swap(erasure, "task_identities", lambda db, ids: None)
+
+
+@_rule(
+    "A function without unfinished work can be removed",
+    "every removal is rejected",
+    "safe_deploy_starts",
+)
+def removal_always_rejected(swap: Swap) -> None:
+    swap(releases, "_has_unfinished", lambda conn, name: True)
+
+
+@_rule(
+    "The doctor compares a release as startup does",
+    "it reports nothing",
+    "doctor_predicts_startup",
+)
+def doctor_ignores_the_release(swap: Swap) -> None:
+    swap.edit(doctor._doctor, '"deploy": deploy', '"deploy": []')
+
+
+@_rule("Housekeeping does not fail", "it divides by zero", "no_internal_error")
+def housekeeping_fails(swap: Swap) -> None:
+    swap(state_changes, "alert_age_us", lambda db: 1 // 0)
+
+
+# --- Transactions and keys
+
+
+@_rule("A function cannot commit Landed's transaction", "its commit is real", _ENDS)
+def early_commit_allowed(swap: Swap) -> None:
+    swap(CommitGuard, "_reject_commit", lambda *args: None)
+    swap(CommitGuard, "_commit", lambda self: type(self._session).commit(self._session))
+    swap(CommitGuard, "_roll_back", lambda *args: None)
+
+
+@_rule(
+    "A task with atomic=False is done only after its function has returned",
+    "it is marked as done first",
+    _ENDS,
+)
+def done_before_it_runs(swap: Swap) -> None:
+    swap.edit(NonAtomicCaller._run, "invocation.start()", "await self._store_return(claim)")
+
+
+@_rule(
+    "A function with atomic=False derives no ids",
+    "a retry's first call gets the id of an earlier one",
+    _ENDS,
+)
+def ids_derived_without_a_transaction(swap: Swap) -> None:
+    swap.edit(sessions.running_non_atomic, "replace(cause, ids=None)", "cause")
+
+
+@_rule(
+    "A running job with atomic=False is not reported as cancelled",
+    "cancel ignores its run lock",
+    "outcome_is_true",
+)
+def running_job_cancelled(swap: Swap) -> None:
+    marking = tasks._marking("cancelled", lambda _: tasks.IS_TASK, last_error=tasks.PAYLOAD_TEXT)
+    swap(tasks, "_MARK_CANCELLED", marking)
+
+
+@_rule(
+    "A function with atomic=False cannot enqueue an effect with key=None",
+    "its retry sends the effect again",
+    _ONCE,
+)
+def keyless_effect_without_a_transaction(swap: Swap) -> None:
+    swap(enqueuing, "is_repeatable", lambda: False)
+
+
+@_rule(
+    "A handler's effects with key=None get their ids from its event",
+    "a replay creates new ones",
+    _ONCE,
+)
+def effect_id_not_derived(swap: Swap) -> None:
+    swap.edit(enqueuing.add_without_key, "if ids is not None:", "if False:")
+
+
+@_rule(
+    "Every call of an effect with key=None is new",
+    "its arguments are its key",
+    "no_call_is_dropped",
+)
+def keyless_calls_merged(swap: Swap) -> None:
+    swap.edit(
+        enqueuing.add_without_key, "db.new_id()", "UUID(bytes=request.fingerprint.digest[:16])"
+    )
+
+
+@_rule(
+    "Enqueuing an effect that ended unexecuted raises",
+    "the call does nothing",
+    "no_call_is_dropped",
+)
+def ended_effect_joined(swap: Swap) -> None:
+    swap(records, "_is_repeat", lambda *args: True)
+
+
+@_rule("Enqueuing a cancelled job raises", "the call does nothing", "no_call_is_dropped")
+def cancelled_job_joined(swap: Swap) -> None:
+    swap.edit(jobs._NewJob.add_with_key, 'found.state == "cancelled" and', "False and")
+
+
+# --- Ordinary days
+
+_ORDINARY: Final = "ordinary_day_needs_no_operator"
+
+
+@_rule(
+    "Webhooks about one object get their first attempts in order",
+    "they have no order",
+    "first_attempts_keep_their_order",
+)
+def first_attempts_are_unordered(swap: Swap) -> None:
+    swap(receipts, "first_attempt_positions", lambda db, stored: {})
+
+
+@_rule("A webhook that fails steps aside", "it keeps its place", _ENDS)
+def failed_event_keeps_its_place(swap: Swap) -> None:
+    swap.edit(tasks._error_values, "null()", "tasks.c.order_key")
+
+
+@_rule("An unexpected 4xx waits for an operator", "it reaches done", "unexpected_rejection_is_held")
+def every_rejection_is_expected(swap: Swap) -> None:
+    swap(outcomes.Attempt, "expects_rejection", lambda self, code: True)
+
+
+@_rule("A status in fail_on reaches done", "it is held", "unexpected_rejection_is_held")
+def listed_status_is_unexpected(swap: Swap) -> None:
+    swap(outcomes.Attempt, "expects_rejection", lambda self, code: code == "402")
+
+
+@_rule("Later done calls wait behind a held rejection", "they overtake it", "order_is_kept")
+def held_rejection_is_overtaken(swap: Swap) -> None:
+    swap(ordering, "hold_later_done_tasks", lambda db, effect: None)
+
+
+@_rule("An overdue def is not started again", "it is retried", "long_task_runs_once")
+def overdue_thread_is_retried(swap: Swap) -> None:
+    swap.edit(non_atomic_caller._call_on_thread, "await on_overdue()", "raise TimeoutError")
+
+
+@_rule("A stop awaits an effect until its timeout", "it waits 10 seconds", "stop_lets_calls_finish")
+def stop_cuts_off_an_effect(swap: Swap) -> None:
+    swap(Grace, "for_effect", lambda self, timeout_s: self.short_s)
+
+
+@_rule(
+    "A stop awaits a long task until its timeout", "it waits 10 seconds", "stop_lets_calls_finish"
+)
+def stop_cuts_off_a_long_task(swap: Swap) -> None:
+    swap(Grace, "for_non_atomic", lambda self, timeout_s: self.short_s)
+
+
+@_rule(
+    "A debounced job that has failed blocks nothing",
+    "it keeps its place",
+    "failed_job_blocks_no_call",
+)
+def failed_job_keeps_its_place(swap: Swap) -> None:
+    swap.edit(tasks.park, 'tasks.c.kind != "job"', "true()")
+
+
+@_rule("A tolerated unknown outcome pages nobody", "its tenth check does", _ORDINARY)
+def tolerated_outcome_pages(swap: Swap) -> None:
+    swap(lookups, "is_routinely_unknown", lambda effect, contract: False)
+
+
+@_rule(
+    "A tolerated unknown outcome reaches done at its deadline", "it opens an incident", _ORDINARY
+)
+def deadline_opens_an_incident(swap: Swap) -> None:
+    swap(state_changes, "_can_give_up", lambda *args: False)
+
+
+@_rule("An around hook cannot change an outcome", "its error is the attempt's", _ORDINARY)
+def hook_is_not_isolated(swap: Swap) -> None:
+    swap(attempt_scope, "_IsolatedHook", lambda hook, attempt: hook(attempt))
+
+
+@_rule("A cause pages once", "each of its failures pages", "bug_needs_one_action")
+def every_failure_pages(swap: Swap) -> None:
+    swap(incidents, "_was_open", lambda *args: False)

@@ -1,0 +1,285 @@
+"""An application with one provider, for tests that drive the executor and the reconciler by hand."""
+
+from __future__ import annotations
+
+import asyncio
+import random
+from collections.abc import AsyncIterator, Callable, Iterable, Mapping, Sequence
+from contextlib import aclosing, asynccontextmanager
+from dataclasses import dataclass, field
+from typing import Any
+from uuid import UUID
+
+from sqlalchemy import select
+from sqlalchemy.orm import Session, sessionmaker
+
+from landed import Api, ApiClient, Effect, Found, Landed, NotFound, Result, Tombstoned
+from landed._internal.clock import MonotonicMs, WallMs
+from landed._internal.fingerprint import canonical_json
+from landed.db.connection import AppContext
+from landed.db.database import Database
+from landed.effects import Contract
+from landed.effects.call.host_limits import HostLimiter
+from landed.effects.loops.executor import Executor
+from landed.effects.loops.reconciler import AttemptRecovery, Reconciler
+from landed.effects.rules.states import AttemptOutcome
+from landed.effects.rules.transitions import OrderPolicy
+from landed.effects.store import records as contracts
+from landed.effects.store import records as effect_view
+from landed.effects.store import records as effects
+from landed.effects.store.attempts import GRACE_US
+from landed.ops.housekeeping import Housekeeper
+from landed.worker.dispatch.context import WorkerContext, WorkerSettings
+from landed.worker.dispatch.dispatcher import Dispatcher, QueueRunner
+from landed.worker.dispatch.loops import WorkerRun
+from tests.support import work_records as worker_lives
+from tests.support.databases import AppDb
+from tests.support.fake_api import FakeApis
+from tests.support.internals import attempts, incidents, reconciliations
+from tests.support.internals import effects as effect_rows
+
+QUICK = WorkerSettings(
+    retry_us=0, retry_max_us=0, lookup_us=0, lookup_max_us=0, breaker_after=1_000_000
+)
+"""Retries immediately and never pauses, so that no test waits."""
+
+
+class Turned:
+    """A clock that a test turns."""
+
+    def __init__(self, wall_ms: int = 1_800_000_000_000) -> None:
+        self.ms = 0.0
+        self._wall_ms = wall_ms
+
+    def wall_ms(self) -> WallMs:
+        return WallMs(int(self._wall_ms + self.ms))
+
+    def monotonic_ms(self) -> MonotonicMs:
+        return MonotonicMs(self.ms)
+
+    def advance(self, seconds: float) -> None:
+        self.ms += seconds * 1000
+
+
+@dataclass
+class Acme:
+    """One application, with the API ``acme`` and the effect type ``collect``."""
+
+    db: AppDb
+    worker_context: WorkerContext
+    contract: Contract
+    collect: Effect[Any]
+    hosts: HostLimiter
+    policy: OrderPolicy | None
+    facts: list[tuple[str, Mapping[str, object]]] = field(default_factory=list)
+
+    @property
+    def executor(self) -> Executor:
+        return Executor(self.worker_context, worker_lives.API, self.hosts)
+
+    @property
+    def reconciler(self) -> Reconciler:
+        return Reconciler(self.worker_context, worker_lives.API, self.hosts)
+
+    @property
+    def rescuer(self) -> AttemptRecovery:
+        return AttemptRecovery(self.worker_context)
+
+    @property
+    def housekeeper(self) -> Housekeeper:
+        return Housekeeper(self.worker_context)
+
+    def ask(self, key: str, *, version: int | None = None, **more: Any) -> UUID:
+        """Request one effect; with a version, an ordered one."""
+        order = None
+        if version is not None:
+            assert self.policy is not None
+            order = effects.Ordered(
+                domain="acme/invoice",
+                key="i1",
+                version=version,
+                policy=self.policy,
+            )
+        intent = worker_lives.intent(
+            key, {"id": "i1", "key": key}, contract=self.contract, order=order, **more
+        )
+        return self.db.transact(
+            lambda conn: (
+                effects.request(self.worker_context.database.context.on(conn), intent).effect_id
+            )
+        )
+
+    def enqueue_many(self, keys: Iterable[str]) -> list[UUID]:
+        """Request effects in one transaction."""
+        intents = [
+            worker_lives.intent(key, {"id": key, "key": key}, contract=self.contract)
+            for key in keys
+        ]
+        return self.db.transact(
+            lambda conn: [
+                effects.request(self.worker_context.database.context.on(conn), intent).effect_id
+                for intent in intents
+            ]
+        )
+
+    def see(self, effect_id: UUID) -> effect_view.EffectView:
+        with self.db.engine.connect() as conn:
+            return worker_lives.seen(conn, effect_id)
+
+    def attempts(self, effect_id: UUID) -> list[Any]:
+        with self.db.engine.connect() as conn:
+            query = select(attempts).where(attempts.c.task_id == effect_id)
+            return list(conn.execute(query.order_by(attempts.c.attempt_no)))
+
+    def questions(self, effect_id: UUID) -> list[Any]:
+        with self.db.engine.connect() as conn:
+            query = select(reconciliations).where(reconciliations.c.effect_id == effect_id)
+            return list(conn.execute(query.order_by(reconciliations.c.checked_at)))
+
+    def reviews(self) -> list[tuple[str, str]]:
+        with self.db.engine.connect() as conn:
+            query = select(incidents.c.kind, incidents.c.severity).where(
+                incidents.c.state == "open"
+            )
+            return sorted((row.kind, row.severity) for row in conn.execute(query))
+
+    def outdate(self, effect_id: UUID, by_us: int = GRACE_US + 60_000_000) -> None:
+        """Let an open attempt be past its deadline, as time would."""
+        self.shift(effect_id, send_deadline=by_us)
+
+    def shift(self, effect_id: UUID, **back_us: int) -> None:
+        """Move times of an effect into the past."""
+        values = {name: effect_rows.c[name] - by for name, by in back_us.items()}
+        self.db.transact(
+            lambda conn: conn.execute(
+                effect_rows.update().where(effect_rows.c.effect_id == effect_id).values(**values)
+            )
+        )
+
+    async def settle(self, effect_id: UUID, *, rounds: int = 20) -> effect_view.EffectView:
+        """Let executor and reconciler work until the effect is settled, or nothing is due."""
+        executor, reconciler = self.executor, self.reconciler
+        for _ in range(rounds):
+            if await executor.run_once() + await reconciler.run_once() == 0:
+                break
+        return self.see(effect_id)
+
+
+@asynccontextmanager
+async def acme(
+    db: AppDb,
+    far: FakeApis | None = None,
+    *,
+    contract: Contract = worker_lives.REPLAYS,
+    worker_settings: WorkerSettings = QUICK,
+    policy: OrderPolicy | None = None,
+    clock: Turned | None = None,
+    send: Callable[[FakeAttempt], Any] | None = None,
+    on_event: Callable[[str, Mapping[str, object]], None] | None = None,
+) -> AsyncIterator[Acme]:
+    """Start an application whose effects call ``far`` over HTTP, unless ``send`` replaces the attempt."""
+    facts: list[tuple[str, Mapping[str, object]]] = []
+
+    def _on_event(name: str, fields: Mapping[str, object]) -> None:
+        facts.append((name, fields))
+        if on_event is not None:
+            on_event(name, fields)
+
+    app_context = (
+        db.app_context
+        if clock is None
+        else AppContext(db.app_context.name, db.app_context.digest_key, clock)
+    )
+    landed = Landed("shop", sessionmaker(db.engine))
+    landed.runtime.on_event = _on_event
+    api = Api(worker_lives.API, "http://127.0.0.1:9" if far is None else far.url)
+    api.contract = contract  # exactly this one, without the default status codes
+    collect = add_effect(landed, api, "collect", send)
+    add_effect(landed, api, "refund", send)
+    registry = landed.runtime.registry
+    worker_context = WorkerContext(
+        database=Database(db.engine, app_context).for_worker(),
+        registry=registry,
+        worker="w1",
+        on_event=_on_event,
+        rng=random.Random(7),
+        worker_settings=worker_settings,
+    )
+    async with aclosing(api.pools):
+        registry.freeze()
+        db.transact(
+            lambda conn: contracts.register(app_context.on(conn), worker_lives.API, contract)
+        )
+        hosts = HostLimiter(
+            worker_lives.API,
+            contract,
+            clock=app_context.clock,
+            rng=worker_context.rng,
+            worker_settings=worker_settings,
+            on_event=_on_event,
+        )
+        yield Acme(db, worker_context, contract, collect, hosts, policy, facts)
+
+
+@dataclass(frozen=True)
+class FakeAttempt:
+    """The argument of a test's ``send`` function, which returns an attempt's outcome directly."""
+
+    effect_key: str
+    contract: Contract
+
+    def response(self, code: int, result: bytes = b"") -> AttemptOutcome:
+        return self.contract.classify_status(code, result=result)
+
+
+def add_effect(
+    landed: Landed, provider: Api, name: str, send: Callable[[FakeAttempt], Any] | None = None
+) -> Effect[Any]:
+    """Register an effect for ``FakeApis``, with the functions that its contract requires."""
+    contract = provider.contract
+
+    async def trace(step: str, _info: object) -> None:
+        if step.endswith("send_request_headers.complete"):  # the body is not written yet
+            landed.runtime.on_event("crash_point", {"point": "during_request"})
+
+    @landed.effect(provider, name=name, key="{key}")
+    async def effect(api: ApiClient, id: str = "", key: str = "", cents: int = 0) -> None:
+        path = "/effects" if contract.key else "/effects?by=reference"
+        body = canonical_json({"id": id, "key": key})
+        await api.post(path, content=body, extensions={"trace": trace})
+
+    async def find(api: ApiClient, id: str, key: str, cents: int) -> object:
+        response = await api.get(f"/effects/{api.key if contract.key else key}")
+        return Found(response) if response.status_code == 200 else NotFound()
+
+    async def forbid(api: ApiClient, id: str, key: str, cents: int) -> object:
+        response = await api.post(f"/seals/{api.key if contract.key else key}")
+        return Tombstoned() if response.status_code == 200 else Found(response.json())
+
+    if contract.lookup is not None:
+        effect.lookup(find)
+    if contract.tombstone is not None:
+        effect.tombstone(forbid)
+
+    @effect.done
+    def noticed(result: Result, db: Session) -> None:
+        """Do nothing. The tests count the rows that are enqueued for this function."""
+
+    if send is not None:
+        effect.attempt = lambda begun, bound, **_: send(FakeAttempt(begun.effect.effect_key, bound))
+    return effect
+
+
+def outcomes(rows: list[Any]) -> list[str | None]:
+    return [row.outcome for row in rows]
+
+
+async def forever(*_args: Any) -> None:
+    """A sender that hangs."""
+    await asyncio.Event().wait()
+
+
+async def dispatch(runners: Sequence[QueueRunner], worker_run: WorkerRun) -> None:
+    """Serve some queues until ``worker_run`` is stopped."""
+    on_event = runners[0]._on_event
+    await Dispatcher(runners, runners[0].database, worker_run, on_event=on_event).run()

@@ -1,0 +1,106 @@
+"""One shop and two browsers for all tests. Each test runs in Chromium and in Firefox, with a list of its own."""
+
+from __future__ import annotations
+
+import asyncio
+import shlex
+import shutil
+import sys
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+from playwright.sync_api import Browser, Playwright
+
+from tests.system.browser.conftest import BROWSER, FLAGS
+from tests.system.browser.offline.devices import Device, Engine, Shop
+
+FIREFOX = shutil.which("firefox-esr")
+
+
+@pytest.fixture(scope="session")
+def firefox_options(tmp_path_factory: pytest.TempPathFactory) -> dict[str, Any]:
+    if FIREFOX is None:
+        pytest.skip("no Firefox: apt install firefox-esr")
+    relay = shlex.join([sys.executable, str(Path(__file__).parents[1] / "firefox.py"), FIREFOX])
+    executable = tmp_path_factory.mktemp("firefox") / "firefox"
+    executable.write_text(f'#!/bin/sh\nexec {relay} "$@"\n')
+    executable.chmod(0o755)
+    return {"channel": "moz-firefox", "executable_path": executable}
+
+
+@pytest.fixture(scope="session")
+def firefox(started: Any, firefox_options: dict[str, Any]) -> Iterator[Browser]:
+    running, _, loop = started
+    launched = running.firefox.launch(**firefox_options)
+    yield launched
+    asyncio._set_running_loop(loop)
+    launched.close()
+
+
+@pytest.fixture(scope="module", params=["chromium", "firefox"])
+def engine(request: pytest.FixtureRequest, playwright: Playwright) -> Engine:
+    if request.param == "firefox":
+        return Engine(playwright.firefox, request.getfixturevalue("firefox_options"))
+    return Engine(playwright.chromium, {"executable_path": BROWSER, "args": FLAGS})
+
+
+@pytest.fixture(scope="module")
+def browser(request: pytest.FixtureRequest, started: Any, engine: Engine) -> Iterator[Browser]:
+    is_firefox = engine.launcher.name == "firefox"
+    launched = request.getfixturevalue("firefox") if is_firefox else started[1]
+    yield launched
+    for context in launched.contexts:
+        context.close()
+
+
+@pytest.fixture(scope="session")
+def only_shop(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Shop]:
+    running = Shop(tmp_path_factory.mktemp("shop"))
+    yield running
+    if running.is_open:
+        running.stop()
+    assert "Traceback" not in running.errors(), running.errors()
+
+
+@pytest.fixture
+def shop(only_shop: Shop) -> Shop:
+    """The shop, open: a test that failed may have left it closed."""
+    if not only_shop.is_open:
+        only_shop.start()
+    return only_shop
+
+
+@pytest.fixture
+def name(request: pytest.FixtureRequest) -> str:
+    """The test's own list."""
+    return "".join(one if one.isalnum() else "-" for one in request.node.name)
+
+
+@pytest.fixture(scope="module")
+def devices(browser: Browser) -> list[Device]:
+    """Those that the next test may have."""
+    return []
+
+
+@pytest.fixture
+def device(browser: Browser, shop: Shop, devices: list[Device]) -> Iterator[Callable[..., Device]]:
+    """Creates a device. Pass ``is_own`` to change its clock or scripts: it then ends with its test."""
+    lent: list[Device] = []
+    own: list[Device] = []
+
+    def make(user: str = "ann", *, is_own: bool = False) -> Device:
+        is_own |= browser.browser_type.name != "chromium"  # only Chromium can clear its storage
+        one = devices.pop() if devices and not is_own else Device.new(browser, shop)
+        one.login(user)
+        (own if is_own else lent).append(one)
+        return one
+
+    yield make
+    assert [one.errors for one in lent + own] == [[] for _ in lent + own]
+    for one in own:
+        one.context.close()
+    for one in lent:
+        one.clean()
+        devices.append(one)

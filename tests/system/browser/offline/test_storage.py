@@ -1,0 +1,176 @@
+"""Storage that is full, cleared, private or another user's: nothing is lost in silence."""
+
+from __future__ import annotations
+
+import random
+import string
+
+from tests.system.browser.offline.devices import only_chromium, until
+
+CLEAR = {"storageTypes": "indexeddb"}
+
+
+@only_chromium
+def test_with_full_browser_storage_saving_fails_and_queued_events_are_still_sent(
+    shop, device, name
+):
+    """Guards against "saved" without room, and against a queue that a full disk stops."""
+    ann = device()
+    session = ann.context.new_cdp_session(ann.blank())
+    quota = {"origin": shop.url, "quotaSize": 600_000}
+    session.send("Storage.overrideQuotaForOrigin", quota)
+    tab = ann.tab(name)
+    ann.offline()
+    rng, saved, error = random.Random(1), 0, None
+    for n in range(20):
+        large = "".join(rng.choices(string.ascii_letters + string.digits, k=100_000))
+        error = tab.page.evaluate(
+            "([name, what, large]) => queue.save(name, 'added', { what, large }).then(() => null, String)",
+            [name, f"large {n}", large],
+        )
+        if error:
+            break
+        saved += 1
+    assert "nothing was saved" in error
+    assert tab.status()["waiting"] == saved > 0
+    ann.offline(False)
+    tab.retry()
+    tab.is_sent()
+    assert shop.has(name) == [f"large {n}" for n in range(saved)]
+    session.send("Storage.overrideQuotaForOrigin", {"origin": shop.url})
+
+
+@only_chromium
+def test_events_that_the_browser_cleared_are_counted_as_lost(shop, device, name):
+    """Guards against an empty queue that looks as if all were sent."""
+    ann = device()
+    tab = ann.tab(name)
+    ann.offline()
+    tab.save("milk", "bread")
+    until(lambda: tab.page.evaluate("Object.values(localStorage).includes('2')"))
+    ann.context.route("**/offline/events", lambda route: route.abort())
+    ann.offline(False)
+    tab.page.close()
+    blank = ann.blank()
+    session = ann.context.new_cdp_session(blank)
+    session.send("Storage.clearDataForOrigin", {"origin": shop.url, **CLEAR})
+    tab = ann.tab(name)
+    assert tab.status()["lost"] == 2
+    assert ann.tab(name).status()["lost"] == 2  # in each tab, until it was shown
+    tab.page.evaluate("queue.acknowledgeLoss()")
+    assert tab.status()["lost"] == 0
+
+
+@only_chromium
+def test_the_browser_queue_counts_lost_events_and_keeps_working_if_storage_is_cleared_while_open(
+    shop, device, name
+):
+    """Guards against a page that can save nothing until it is loaded again."""
+    ann = device()
+    tab = ann.tab(name)
+    tab.save("milk")
+    tab.is_sent()
+    ann.offline()
+    tab.save("eggs")
+    until(lambda: tab.page.evaluate("Object.values(localStorage).includes('1')"))
+    session = ann.context.new_cdp_session(tab.page)
+    session.send("Storage.clearDataForOrigin", {"origin": shop.url, **CLEAR})
+    until(lambda: tab.status()["lost"] == 1)
+    ann.offline(False)
+    tab.save("bread")
+    tab.is_sent()
+    assert shop.has(name) == ["milk", "bread"]
+
+
+def test_the_queue_reopens_indexeddb_after_the_browser_aborts_the_first_open(shop, device, name):
+    """Guards against caching a failed open: clearing the storage aborts one that is in progress."""
+    ann = device(is_own=True)
+    ann.context.add_init_script(
+        """{
+          const open = indexedDB.open.bind(indexedDB);
+          window.aborts = 1;
+          indexedDB.open = (...given) => {
+            const request = open(...given);
+            queueMicrotask(() => request.addEventListener("upgradeneeded", () => {
+              if (aborts-- > 0) request.transaction.abort();
+            }));
+            return request;
+          };
+        }"""
+    )
+    tab = ann.tab(name)
+    tab.save("milk")
+    assert tab.page.evaluate("aborts") < 1
+    tab.is_sent()
+    assert shop.has(name) == ["milk"]
+
+
+def test_an_event_is_saved_once_when_the_indexeddb_connection_is_lost_during_the_save(
+    shop, device, name
+):
+    """Guards against two events, or none, where a browser loses its storage and does not say what it kept."""
+    tab = device().tab(name)
+    tab.page.evaluate(
+        """() => {
+          const { set } = Object.getOwnPropertyDescriptor(IDBTransaction.prototype, "oncomplete");
+          window.failures = 1;
+          Object.defineProperty(IDBTransaction.prototype, "oncomplete", { set(complete) {
+            const isLost = this.durability === "strict" && failures-- > 0;
+            set.call(this, isLost ? () => {  // as Safari does, after it was kept
+              Object.defineProperty(this, "error", { value: new DOMException("Connection lost", "UnknownError") });
+              this.onabort();
+            } : complete);
+          } });
+        }"""
+    )
+    tab.save("milk", "bread")
+    assert tab.page.evaluate("failures") < 1
+    tab.is_sent()
+    assert shop.has(name) == ["milk", "bread"]
+
+
+def test_the_browser_queue_works_in_a_private_window_and_reports_non_persistent_storage(
+    shop, device, name
+):
+    """Guards against a promise that the browser did not give."""
+    tab = device().tab(name)  # such a context is what a private window is
+    tab.save("milk")
+    tab.is_sent()
+    assert tab.status()["isPersistent"] is False
+    assert shop.has(name) == ["milk"]
+
+
+def test_a_wrong_device_clock_affects_event_timestamps_but_not_order_or_delivery(
+    shop, device, name
+):
+    """Guards against delays, ordering and rejections that depend on a clock that users can set."""
+    ann = device(is_own=True)
+    page = ann.context.new_page()
+    page.add_init_script(
+        "const real = Date.now; let off = 365 * 86400e3;"
+        "Date.now = () => real() + off; window.setBack = () => (off = -365 * 86400e3);"
+    )
+    tab = ann.tab(name, page)
+    tab.save("milk")
+    page.evaluate("setBack()")
+    tab.save("bread")
+    tab.is_sent()
+    assert shop.has(name) == ["milk", "bread"]
+    first, second = shop.log(name)
+    assert first["saved_at"] > second["saved_at"]
+
+
+def test_clearing_the_queue_fails_with_unsent_events_and_otherwise_deletes_its_database(
+    device, name
+):
+    """Guards against what one user leaves behind for the next."""
+    ann = device()
+    tab = ann.tab(name)
+    ann.offline()
+    tab.save("milk")
+    assert "not sent" in tab.page.evaluate("queue.clear().catch(({ message }) => message)")
+    ann.offline(False)
+    tab.retry()
+    tab.is_sent()
+    tab.page.evaluate("queue.clear()")
+    assert tab.page.evaluate("indexedDB.databases()") == []

@@ -1,0 +1,196 @@
+"""The incident dashboard in a real browser, against a running application."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+from playwright.sync_api import Locator, Page, Route, expect
+
+from tests.system.browser.conftest import Visit, check_open_to_all
+from tests.system.browser.shop import Shop, served
+
+
+@pytest.fixture(scope="module")
+def shop(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Shop]:
+    shop = Shop(tmp_path_factory.mktemp("shop"))
+    with served(shop):
+        yield shop
+
+
+def card(page: Page, about: str) -> Locator:
+    return page.get_by_role("article").filter(has_text=about)
+
+
+def press(place: Locator, name: str) -> None:
+    place.get_by_role("button", name=name, exact=True).click()
+
+
+def test_the_first_of_two_operators_resolving_the_same_incident_wins(
+    shop: Shop, visit: Visit
+) -> None:
+    """Guards against a card that is charged again because a second operator did not see the first decision."""
+    shop.ask(77)
+    ann, bob = visit(shop.url), visit(shop.url, who="bob")
+    bob.route("**/api/live", lambda route: route.abort())  # Bob's page gets no updates
+    bob.reload()
+    for page, name, why in (
+        (ann, "Mark as succeeded", "is in Acme's list"),
+        (bob, "Mark as failed and send again", "my guess"),
+    ):
+        press(card(page, "order/77 has an unknown outcome"), name)
+        page.keyboard.type(why)
+        page.keyboard.press("Enter")  # as pasted lines end: it sends nothing
+        page.get_by_label("Second approver").fill("cy")
+    press(card(ann, "order/77"), "Mark as succeeded")
+    expect(card(ann, "order/77")).to_contain_text("ann marked it as succeeded: “is in Acme's list”")
+    press(card(bob, "order/77"), "Mark as failed and send again")
+    expect(card(bob, "order/77")).to_contain_text("ann already applied a different resolution.")
+    expect(card(bob, "order/77")).to_contain_text("ann marked it as succeeded")
+    assert shop.charged.count("/charges/77") == 1
+
+
+def test_resolving_an_incident_applies_once_when_the_page_retries_after_lost_responses(
+    shop: Shop, visit: Visit
+) -> None:
+    """Guards against a page that breaks the promise of the product that it belongs to."""
+    shop.ask(78)
+    page = visit(shop.url)
+    page.route("**/api/live", lambda route: route.abort())  # or the page would hear of it that way
+    page.reload()
+    keys: list[str] = []
+
+    def lose(route: Route) -> None:
+        keys.append(route.request.headers["idempotency-key"])
+        response = route.fetch()
+        if len(keys) <= 4:
+            route.abort()
+        else:
+            route.fulfill(response=response)
+
+    page.route("**/api/incidents/*", lose)
+    incident = card(page, "order/78")
+    press(incident, "Mark as succeeded")
+    page.keyboard.type("seen in the portal")
+    page.get_by_label("Decide without an approver").check()
+    press(incident, "Mark as succeeded")
+    expect(incident).to_contain_text("No response yet. Click again")
+    press(incident, "Mark as succeeded")
+    expect(incident).to_contain_text("ann marked it as succeeded")
+    assert (len(keys), len(set(keys))) == (5, 1)
+
+
+def test_an_incident_can_be_resolved_by_keyboard_alone(shop: Shop, visit: Visit) -> None:
+    """Guards against a focus that is lost when buttons change, and a way back that is not there."""
+    shop.ask(79)
+    page = visit(shop.url)
+    incident = card(page, "order/79")
+    incident.get_by_role("button", name="Mark as succeeded").focus()
+    page.keyboard.press("Enter")
+    page.keyboard.press("Escape")
+    expect(incident.get_by_role("button", name="Mark as succeeded")).to_be_focused()
+    page.keyboard.press("Enter")
+    for key in ("Tab", "Tab", "Tab", "Space", "Tab", "Enter"):  # without an approver
+        page.keyboard.press(key)
+    expect(incident).to_contain_text("Enter a short reason")
+    expect(incident.get_by_label("How did you verify this?")).to_be_focused()
+    page.keyboard.type("seen in the portal")
+    for key in ("Tab", "Tab", "Tab", "Tab", "Enter"):
+        page.keyboard.press(key)
+    expect(incident.locator(".outcome")).to_be_focused()
+
+
+def test_the_dashboard_lists_a_devices_rejected_event_and_lets_an_operator_retry_it(
+    shop: Shop, visit: Visit
+) -> None:
+    """Guards against a blocked device that goes unnoticed."""
+    shop.till.sell(5521, 5522, 5523)
+    page = visit(shop.url)
+    incident = card(page, "till-4/1 cannot be sent")
+    expect(incident).to_contain_text("2 later events")
+    expect(incident).to_contain_text("the shift of this sale is closed")
+    press(incident, "Retry")
+    expect(incident).to_contain_text("ann resumed it")
+    shop.till.sell()  # it syncs, and the log still rejects the sale
+    expect(incident).to_contain_text("It failed again.")
+    expect(card(visit(f"{shop.url}?find=5521"), "till-4/1")).to_be_visible()
+    shop.till.is_refused = False
+    press(incident, "Retry")
+    expect(incident).to_contain_text("ann resumed it")
+    shop.till.sell()
+    assert shop.till.left() == 0
+
+
+def test_an_operator_retries_all_failed_events_of_an_incident_with_one_click(
+    tmp_path: Path, visit: Visit
+) -> None:
+    """Guards against events that a buggy release leaves behind, and a page that is dead after a restart."""
+    buggy = Shop(tmp_path)
+    with served(buggy) as url:
+        buggy.fail(20)
+        ann = visit(url)
+        incident = card(ann, "failed stripe.paid")
+        expect(incident).to_contain_text("20 events")
+        press(incident, "More about 20 events")
+        again = incident.locator("[data-action=retry]")
+        again.hover()
+        ann.mouse.down()
+        buggy.deliver("evt_late", {})
+        buggy.hurry()
+        expect(again).to_have_text("Retry all 21")  # the same button, under a slow finger
+        expect(incident.get_by_role("link").first).to_be_visible()  # "More" stays open
+        ann.mouse.move(0, 0)
+        ann.mouse.up()
+    expect(ann.get_by_role("alert")).to_contain_text("No connection to the server")
+    with served(Shop(tmp_path, is_fixed=True), int(url.split(":")[2].split("/")[0])):
+        expect(ann.get_by_role("alert")).to_have_count(0)
+        bob = visit(url, who="bob")
+        press(incident, "Retry one first")
+        expect(incident).to_contain_text("The oldest one succeeded.")
+        press(incident, "Retry all 20")
+        for page in (ann, bob):
+            expect(card(page, "failed stripe.paid")).to_contain_text("ann retried them")
+        expect(ann.get_by_role("heading", level=1)).to_have_text("All incidents resolved")
+        ann.reload()
+        expect(ann.get_by_role("heading", level=1)).to_have_text("No open incidents")
+
+
+def test_the_dashboard_pages_pass_accessibility_checks(
+    tmp_path: Path, visit: Visit, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Guards against pages that a phone, a keyboard or a screen reader cannot use, in all their states."""
+    monkeypatch.setenv("LANDED_DEV", "1")
+    shop = Shop(tmp_path)
+    with served(shop) as url:
+        page = visit(url)
+        expect(page.get_by_role("heading", level=1)).to_have_text("No open incidents")
+        check_open_to_all(page)
+        shop.ask(77)
+        shop.fail(12)
+        expect(card(page, "failed stripe.paid")).to_contain_text("12 events")
+        for more in page.get_by_role("button", name="More about").all():
+            more.click()
+        press(card(page, "order/77"), "Mark as succeeded")
+        first = page.get_by_role(
+            "link", name="evt_"
+        ).first  # which ones are listed depends on their retries
+        name = first.inner_text()
+        check_open_to_all(page)
+        first.click()
+        expect(page.get_by_role("heading", level=1)).to_have_text(name)
+        expect(page.locator(".timeline li").first).to_be_visible()
+        check_open_to_all(page)
+
+        monkeypatch.setattr(shop.stripe.provider, "has_configured_secret", False)
+        page.goto(f"{url}dev")
+        expect(page.locator("#one")).to_contain_text("KeyError: 'client_reference_id'")
+        check_open_to_all(page)
+        body = page.get_by_role("textbox")
+        body.fill(
+            body.input_value().replace('"id": "cs_', '"client_reference_id": "7", "id": "cs_')
+        )
+        press(page.locator("#one"), "Send as a new event")
+        expect(page.locator("#one")).to_contain_text("The task ran and succeeded")
+        press(page.locator("#one"), "Resend with the same id")
+        expect(page.locator("#one")).to_contain_text("no handler ran")

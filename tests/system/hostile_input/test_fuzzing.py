@@ -1,0 +1,245 @@
+"""Garbage on every port that this package opens: the next valid request always gets a response."""
+
+from __future__ import annotations
+
+import json
+import random
+import socket
+import ssl
+import time
+from collections.abc import Iterator, Sequence
+from contextlib import ExitStack, contextmanager, suppress
+from pathlib import Path
+from typing import NamedTuple
+from uuid import UUID
+
+import pytest
+
+from landed._internal.clock import SystemClock
+from landed._internal.signing_keys import SigningKey
+from landed._internal.sockets import client_context
+from landed.inbox.signatures import StandardScheme, sign
+from landed.log.limits import Limits
+from landed.log.model import Delete, DeletePart, FeedRead, GetDetails, Read, Trim
+from landed.log.protocol.connection import VERSIONS, ClientConnection
+from landed.log.protocol.messages import Identify, Probe
+from tests.log.server.peer import CLIENT, key, write
+from tests.support.certificates import Authority
+from tests.support.log_server import Serving
+from tests.system.log.accounts_process import CLIENT_ID, Process
+
+ODD = (
+    b"\x00",
+    b"\xff",
+    b"\x7f",
+    b"\x80",
+    b"\xff" * 4,
+    b"\xff" * 8,
+    b"\r\n",
+    b"\r\n\r\n",
+    b'"',
+    b"%00",
+)
+"""What readers stumble over."""
+MODULE = """
+import base64
+from sqlalchemy import create_engine
+from sqlalchemy.orm import Session
+from landed import Landed
+from landed import ReceivedEvent
+from landed.providers import StandardWebhooks
+
+landed = Landed("fuzzed", create_engine("sqlite:///{path}"))
+secret = "whsec_" + base64.b64encode(bytes(range(32))).decode()
+
+@landed.webhooks(StandardWebhooks(secret, name="shop")).on("paid")
+def paid(event: ReceivedEvent, db: Session): pass
+"""
+
+
+class Door(NamedTuple):
+    """A port, what is sent to it, and a request that must always get a response."""
+
+    name: str
+    port: int
+    requests: Sequence[bytes]
+    honest: bytes
+    answered: bytes
+    """The start of its response."""
+    context: ssl.SSLContext | None = None
+
+    def has_response(self) -> bool:
+        with socket.create_connection(("127.0.0.1", self.port), timeout=60) as plain:
+            if self.context is None:
+                return self._asks(plain)
+            with self.context.wrap_socket(plain, server_hostname="log.example") as hidden:
+                return self._asks(hidden)
+
+    def _asks(self, connected: socket.socket) -> bool:
+        connected.sendall(self.honest)
+        return connected.recv(4_096).startswith(self.answered)
+
+
+def http(line: str, body: object = None, *headers: str) -> bytes:
+    content = b"" if body is None else json.dumps(body).encode()
+    lines = [f"{line} HTTP/1.1", "Host: 127.0.0.1", f"Content-Length: {len(content)}", *headers]
+    return "\r\n".join([*lines, "Content-Type: application/json", "", ""]).encode() + content
+
+
+def log_requests() -> list[bytes]:
+    """Each kind of request in each version, as far as our client writes it."""
+    requested = [
+        write(1, 1),
+        write(2, value=b"x" * 300),
+        Read(key(1)),
+        GetDetails(key(1)),
+        FeedRead(0, 10),
+        Probe(),
+        Trim(key(2), 1, CLIENT),
+        Delete(CLIENT, (DeletePart(key(2), None, True, True),)),
+    ]
+    frames = [ClientConnection(Limits()).request(each, UUID(int=5).bytes) for each in requested]
+    first = ClientConnection(Limits(), 5).request(Identify(), None)
+    in_others = [
+        number.to_bytes(4, "little") + frame[4:] for number in VERSIONS for frame in frames
+    ]
+    return [*frames, *in_others, *[first + frame for frame in in_others]]
+
+
+def hello() -> bytes:
+    """The first message of a TLS handshake."""
+    incoming, outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()
+    with suppress(ssl.SSLWantReadError):
+        ssl.create_default_context().wrap_bio(
+            incoming, outgoing, server_hostname="log.example"
+        ).do_handshake()
+    return outgoing.read()
+
+
+@contextmanager
+def doors(folder: Path) -> Iterator[list[Door]]:
+    """Every server of the package, each in a process of its own."""
+    authority = Authority(folder)
+    certificate = str(authority.issue("log.example"))
+    (folder / "fuzzed.py").write_text(MODULE.format(path=folder / "app.db"))
+    probe = ClientConnection(Limits()).request(Probe(), None)
+    version = probe[:4]
+    get, ok = http("GET /healthz"), b"HTTP/1.1 200"
+    deposit = http(
+        f"POST /api/accounts/{UUID(int=3)}/deposit", {"amountCents": 5}, "Idempotency-Key: k1"
+    )
+    paid = {"type": "paid", "data": {"order": 1}}
+    scheme = StandardScheme(keys=(SigningKey(id="k1", secret=bytes(range(32))),))
+    now_s = int(SystemClock().wall_ms() / 1000)
+    proof = sign(scheme, json.dumps(paid).encode(), id="a", now_s=now_s)
+    signed = [f"{name}: {value}" for name, value in proof.items()]
+    delivery = http("POST /shop", paid, *signed)
+    with ExitStack() as stack:
+        log = stack.enter_context(Serving("memory:", "--admin", "127.0.0.1:0"))
+        tls = ("--tls-cert", certificate, "--tls-key", certificate)
+        hidden = stack.enter_context(Serving("memory:", *tls))
+        accounts = stack.enter_context(
+            Process(
+                *("accounts", "--listen", "127.0.0.1:0", "--client-id", CLIENT_ID),
+                *("--log", f"landed://127.0.0.1:{log.port}"),
+                ready="accounts: listening on ",
+            )
+        )
+        receive = stack.enter_context(
+            Process(
+                *("receive", "fuzzed:landed", "--listen", "127.0.0.1:0"),
+                ready="landed receive: listening on ",
+                cwd=folder,
+            )
+        )
+        shop = stack.enter_context(
+            Process(
+                "0",
+                module="demo.shop_server",
+                ready="demo shop: listening on ",
+                LANDED_DEMO_DATABASE=f"sqlite:///{folder}/shop.db",
+            )
+        )
+        data = {"item": "1", "what": "milk", "by": "a"}
+        event = {"id": str(UUID(int=8)), "type": "added", "version": 0, "ms": 1, "data": data}
+        queued = {"user": "a", "device": str(UUID(int=9)), "name": "home", "events": [event]}
+        pages = [
+            http("GET /landed/api/incidents"),
+            http("GET /landed/api/find?q=a"),
+            http(
+                "POST /landed/api/incidents/1", {"action": "retry", "version": "1", "reason": "x"}
+            ),
+            http("POST /landed/shop", {"type": "order.paid"}, *signed),
+            http("POST /lists/offline/events", queued, "X-Phone: a"),
+            http("GET /lists/offline/queue.js", None, "X-Phone: a"),
+        ]
+        yield [
+            Door("log", log.port, log_requests(), probe, version),
+            Door(
+                "log over TLS",
+                hidden.port,
+                [hello()],
+                probe,
+                version,
+                client_context(ca=authority.ca),
+            ),
+            Door("health", log.admin, [get, http("GET /metrics")], get, ok),
+            Door("accounts", accounts.port, [get, deposit], get, ok),
+            Door("receive", receive.port, [get, delivery], get, ok),
+            Door("console and gateway", shop.port, pages, http("GET /landed/"), ok),
+        ]
+        for process in (log, hidden, accounts, receive, shop):
+            assert process.process.poll() is None
+            _, found, trace = process.errors().partition("Traceback")
+            assert not found, trace[:10_000]
+
+
+def mutated(rng: random.Random, frame: bytes) -> bytes:
+    """A frame with one to four faults."""
+    data = bytearray(frame)
+    for _ in range(rng.randint(1, 4)):
+        at = rng.randrange(len(data) + 1)
+        match rng.randrange(5):
+            case 0 if at < len(data):
+                data[at] ^= 1 << rng.randrange(8)
+            case 1:
+                data[at:at] = rng.choice(ODD)
+            case 2:
+                del data[at : at + rng.choice((1, 4, 50))]
+            case 3:
+                data[at : at + 4] = rng.randbytes(4)
+            case _:
+                data[at:at] = data[: rng.randrange(200)]
+    return bytes(data)
+
+
+def send(port: int, data: bytes, *, is_patient: bool) -> None:
+    """Send what is no request, and leave: at once, or after a look at what comes back."""
+    with suppress(OSError), socket.create_connection(("127.0.0.1", port), timeout=0.02) as client:
+        client.sendall(data)
+        if is_patient:
+            client.shutdown(socket.SHUT_WR)
+            client.recv(100_000)
+
+
+@pytest.mark.parametrize("seconds", [2, pytest.param(600, marks=pytest.mark.long)])
+def test_every_server_port_still_responds_to_a_valid_request_after_fuzzed_input(
+    tmp_path: Path, request: pytest.FixtureRequest, seconds: int
+) -> None:
+    """Guards against bytes that end a process, or stop it from serving."""
+    seed = random.randrange(2**32) if seconds > 2 else 1
+    rng = random.Random(seed)
+    sent = 0
+    with doors(tmp_path) as all_doors:
+        end = time.monotonic() + seconds
+        while time.monotonic() < end:
+            for door in all_doors:
+                for _ in range(20):
+                    data = b"".join(
+                        mutated(rng, frame) if rng.random() < 0.7 else frame
+                        for frame in rng.choices(door.requests, k=rng.randint(1, 3))
+                    )
+                    send(door.port, data, is_patient=rng.random() < 0.5)
+                    sent += 1
+                assert door.has_response(), f"{door.name}, with seed {seed}"
+    request.node.user_properties.append(("summary", f"{sent} times garbage, seed {seed}"))

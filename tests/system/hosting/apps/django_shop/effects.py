@@ -1,0 +1,36 @@
+from landed import Landed
+from landed.aggregates import Store
+from tests.system.hosting.apps import common
+from tests.system.hosting.apps.django_shop.models import mark
+
+landed = Landed("shop", caller="anonymous")
+github = landed.webhooks(common.GITHUB)
+
+
+@github.on("push", atomic=True)
+def pushed(event):
+    mark("webhook", event.body["number"])
+
+
+@landed.job(key="{number}", atomic=True)
+def pack(number: int):
+    mark("job", number)
+
+
+@landed.effect(common.BANK, key="{number}")
+def charge(api, number: int):
+    return api.post("/charges", json={"number": number})
+
+
+@charge.done(atomic=True)
+def charged(result):
+    mark("paid" if result.succeeded else "unpaid", int(result.key))
+
+
+if common.HAS_CARDS:
+    store = Store(landed, common.LOG_URL)
+    cards = store.aggregate("card", common.Card(), common.evolve)
+
+    @store.on(cards, common.Added, atomic=True)
+    def added(event):
+        mark("card", event.data.cents)

@@ -1,0 +1,12 @@
+from django.core.wsgi import get_wsgi_application
+from django.db import connection
+
+from tests.system.hosting.apps import common
+
+app = get_wsgi_application()
+
+if common.ENQUEUES_AT_STARTUP:
+    from tests.system.hosting.apps.django_shop.effects import pack
+
+    pack.later(common.STARTUP_NUMBER)
+    connection.close()  # as Django advises before a fork

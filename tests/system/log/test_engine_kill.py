@@ -1,0 +1,133 @@
+"""``kill -9`` of a process that loads an engine: every acknowledged change once, none torn.
+
+The audit opens the file itself, before the next start can recover anything.
+"""
+
+from __future__ import annotations
+
+import json
+import random
+import subprocess
+import sys
+from collections import Counter, defaultdict
+from pathlib import Path
+
+import pytest
+
+from tests.support import forked
+from tests.support.log_file_audit import audit
+from tests.system.log import engine_child as child
+
+ROOT = Path(__file__).parents[3]
+
+
+class Knowledge:
+    """What was acknowledged before the kill."""
+
+    def __init__(self) -> None:
+        self.attempted: dict[int, int] = defaultdict(int)
+        self.acknowledged: dict[int, int] = defaultdict(int)
+        self.versions: dict[int, int] = defaultdict(int)
+        self.floors: dict[int, int] = defaultdict(int)
+
+    def hear(self, line: str) -> bool:
+        """Process one line. Return whether it was an acknowledgement."""
+        word, who, number = line.split()
+        facts = {
+            "try": self.attempted,
+            "ack": self.acknowledged,
+            "version": self.versions,
+            "floor": self.floors,
+        }[word]
+        facts[int(who)] = max(facts[int(who)], int(number))
+        return word == "ack"
+
+    def state(self) -> str:
+        return json.dumps(
+            {who: [self.acknowledged[who], self.attempted[who]] for who in self.attempted}
+        )
+
+
+def load_and_kill(
+    path: Path, known: Knowledge, *, acks: int, seed: int, url: str | None = None
+) -> None:
+    """Run the child until so many writes were acknowledged, and a moment longer; then kill it."""
+    # To a file: an unread pipe would block a child that logs many errors.
+    errors = path.with_name("errors.txt")
+    with (
+        errors.open("w") as to_file,
+        forked.Popen(
+            [sys.executable, "-m", "tests.system.log.engine_child", url or str(path), str(seed)],
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            stderr=to_file,
+            text=True,
+            cwd=ROOT,
+        ) as process,
+    ):
+        assert process.stdin is not None
+        assert process.stdout is not None
+        process.stdin.write(known.state())
+        process.stdin.close()
+        heard = 0
+        for line in process.stdout:
+            heard += known.hear(line)
+            if heard >= acks:
+                break
+        process.kill()
+        # What is in the pipe was printed before the kill.
+        for line in process.stdout.read().splitlines(keepends=True):
+            if line.endswith("\n"):
+                known.hear(line)
+        assert heard >= acks, errors.read_text()[-4_000:]
+
+
+def check(path: Path, known: Knowledge) -> None:
+    """Everything that was promised, against the bytes."""
+    events, heads = audit(path)
+    counts = Counter((event.key, event.client, event.client_seq) for event in events)
+    found: dict[tuple[bytes, bytes], list[int]] = defaultdict(list)
+    values = {(event.key, event.client, event.client_seq): event.value for event in events}
+    for event in events:
+        found[event.key, event.client].append(event.client_seq)
+    for writer in range(child.WRITERS + child.TRANSFERS):
+        parts = [found[one.packed, child.client(writer).bytes] for one in child.keys_of(writer)]
+        for seqs in parts:
+            assert seqs == parts[0], "one part of a transfer without the other"
+            assert seqs == list(range(1, len(seqs) + 1)), "a hole, a double or a disorder"
+            assert known.acknowledged[writer] <= len(seqs) <= known.attempted[writer]
+        for one in child.keys_of(writer):
+            for seq in parts[0]:
+                place = (one.packed, child.client(writer).bytes, seq)
+                assert counts[place] == 1
+                assert values[place] == child.value(writer, seq)
+    for number in range(child.LIVES):
+        head = heads.get(child.key(3, number).packed)
+        assert head is not None or not known.versions[number]
+        if head is not None:
+            assert head["version"] >= known.versions[number], "a version that was acknowledged"
+            assert head["lifecycle"] != 1 or head["first_version"] >= known.floors[number]
+
+
+def rounds(path: Path, count: int, acks: int, seed: int) -> None:
+    generator = random.Random(seed)
+    known = Knowledge()
+    for round in range(count):
+        load_and_kill(
+            path, known, acks=generator.randrange(acks // 2, acks), seed=seed * 1_000 + round
+        )
+        check(path, known)
+    audit(path)
+    assert sum(known.acknowledged.values()) >= count * acks // 2
+
+
+def test_acknowledged_writes_survive_three_kills_of_the_sqlite_log_process(tmp_path: Path) -> None:
+    rounds(tmp_path / "log.db", 3, 400, 1)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("seed", range(2, 4))
+def test_acknowledged_writes_survive_twenty_kills_of_the_sqlite_log_process(
+    tmp_path: Path, seed: int
+) -> None:
+    rounds(tmp_path / "log.db", 20, 3_000, seed)

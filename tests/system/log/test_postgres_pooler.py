@@ -1,0 +1,203 @@
+"""A pooler in transaction mode between the log and its server: pgbouncer.
+
+Without prepared statements, and with them although this one reassigns sessions without keeping any (it
+would from version 1.21 on, if configured to): the engine notices and does without.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import shutil
+import socket
+import subprocess
+import time
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
+from dataclasses import replace
+from pathlib import Path
+from uuid import uuid4
+
+import psycopg
+import pytest
+from fastapi import FastAPI, Response
+from fastapi.testclient import TestClient
+from sqlalchemy import NullPool, create_engine, text
+from sqlalchemy.ext.asyncio import create_async_engine
+from sqlalchemy.orm import Session
+
+from landed import Landed
+from landed._internal.clock import SystemClock
+from landed.fastapi import install
+from landed.log.limits import Limits
+from landed.log.model import Appended, Busy, FeedPage, FeedRead, Read
+from landed.log.storage.interface import submit_all, submit_request
+from landed.log.storage.postgres import open_postgres
+from tests.log.conformance.suite.trial import expect, key, write
+from tests.support.keyed import run_keyed
+from tests.support.logs_on_postgres import LogDatabase, dsn
+from tests.support.postgres import NOBODY
+
+PGBOUNCER = shutil.which("pgbouncer") or shutil.which("pgbouncer", path="/usr/sbin")
+
+
+@contextmanager
+def pooler(place: LogDatabase, role: str, path: Path, database: str) -> Iterator[int]:
+    """pgbouncer on a free port, with two server connections for everybody."""
+    with socket.create_server(("127.0.0.1", 0)) as found:
+        port = found.getsockname()[1]
+    (path / "users").write_text(f'"{role}" ""\n')
+    (path / "pgbouncer.ini").write_text(
+        f"[databases]\n{database} = host={place.cluster.sockets} dbname={database} user={role}\n"
+        f"[pgbouncer]\nlisten_addr = 127.0.0.1\nlisten_port = {port}\nauth_type = trust\n"
+        f"auth_file = {path / 'users'}\npool_mode = transaction\ndefault_pool_size = 2\n"
+        f"unix_socket_dir =\nlogfile = {path / 'log'}\nignore_startup_parameters = extra_float_digits\n",
+    )
+    path.chmod(0o777)
+    for parent in path.parents:
+        if str(parent).startswith(("/tmp/", "/dev/shm/")):
+            parent.chmod(0o755)
+    user = {"user": NOBODY, "group": NOBODY} if os.geteuid() == 0 else {}
+    assert PGBOUNCER is not None
+    process = subprocess.Popen([PGBOUNCER, "-q", str(path / "pgbouncer.ini")], **user)  # type: ignore[call-overload]
+    try:
+        conninfo = f"host=127.0.0.1 port={port} user={role} dbname={database}"
+        deadline = time.monotonic() + 60
+        while True:
+            try:
+                psycopg.connect(conninfo).close()
+            except psycopg.OperationalError:
+                assert process.poll() is None, (path / "log").read_text()
+                assert time.monotonic() < deadline, "pgbouncer accepts no connection"
+                time.sleep(0.01)
+            else:
+                break
+        yield port
+    finally:
+        process.terminate()
+        process.wait(60)
+
+
+@pytest.mark.skipif(PGBOUNCER is None, reason="no pgbouncer here: apt-get install pgbouncer")
+@pytest.mark.parametrize("prepare", ["off", "on"])
+async def test_the_log_writes_reads_and_times_out_on_locks_correctly_behind_pgbouncer(
+    postgres_place: LogDatabase, tmp_path: Path, prepare: str
+) -> None:
+    role = f"pooled_{prepare}"
+    database = postgres_place.new_database()
+    with postgres_place.admin(database) as admin:
+        admin.execute(f"CREATE ROLE {role} LOGIN")  # type: ignore[arg-type]
+        admin.execute(f"CREATE SCHEMA landed AUTHORIZATION {role}")  # type: ignore[arg-type]
+    limits = replace(Limits(), lock_wait_s=0.2)
+    with pooler(postgres_place, role, tmp_path, database) as port:
+        url = f"postgresql://{role}@127.0.0.1:{port}/{database}?prepare={prepare}"
+        one = await open_postgres(dsn(url), limits=limits, clock=SystemClock())
+        two = await open_postgres(dsn(url), limits=limits, clock=SystemClock())
+        for seq in range(1, 11):
+            responses = [
+                submit_request(engine, write(key(n), seq)) for engine in (one, two) for n in (1, 2)
+            ]
+            reported = await asyncio.gather(*responses)
+            if any(isinstance(response, Busy) for response in reported):
+                assert prepare == "on", "only a statement that got lost may make it busy"
+                reported += [await submit_request(one, write(key(n), seq)) for n in (1, 2)]
+            assert sum(isinstance(response, Appended) for response in reported) == 2, reported
+        page = await submit_request(one, Read(key(1)))
+        assert [batch.version for batch in page.batches] == list(range(1, 11))  # type: ignore[union-attr]
+        assert len(expect(FeedPage, await submit_request(two, FeedRead(0))).entries) == 20
+        with postgres_place.admin(database) as foreign:
+            foreign.execute("SELECT pg_advisory_lock(%s)", (one._committer._lock_of(key(1)),))
+            reported = await submit_all(one, [write(key(1), 11), write(key(2), 11)])
+            assert reported == [Busy(), Appended((11,))], "timeouts hold behind it as well"
+        await one.close()
+        await two.close()
+
+
+@pytest.mark.skipif(PGBOUNCER is None, reason="no pgbouncer here: apt-get install pgbouncer")
+def test_behind_pgbouncer_the_lock_of_an_idempotency_key_ends_with_its_transaction(
+    postgres_place: LogDatabase, tmp_path: Path
+) -> None:
+    database, seen = postgres_place.new_database(), []
+
+    def lock_holders() -> list[tuple[object, ...]]:
+        with postgres_place.admin(database) as admin:
+            return admin.execute(
+                "SELECT pid FROM pg_locks JOIN pg_database d ON d.oid = database"
+                " WHERE locktype = 'advisory' AND d.datname = current_database()"
+            ).fetchall()
+
+    def place(db: Session) -> None:
+        seen.append(db.scalar(text("SELECT pg_backend_pid()")))
+        assert lock_holders() == [(seen[0],)]
+
+    with pooler(postgres_place, "postgres", tmp_path, database) as port:
+        url = f"postgresql+psycopg://postgres@127.0.0.1:{port}/{database}"
+        engine = create_engine(url, connect_args={"prepare_threshold": None})
+        landed = Landed("tests", engine)
+        for _ in range(2):
+            run_keyed(landed, place, "k")
+        assert (len(seen), lock_holders()) == (1, [])
+        engine.dispose()
+
+
+@pytest.mark.skipif(PGBOUNCER is None, reason="no pgbouncer here: apt-get install pgbouncer")
+def test_concurrent_retries_of_a_repeatable_route_run_once_behind_pgbouncer(
+    postgres_place: LogDatabase, tmp_path: Path
+) -> None:
+    database = postgres_place.new_database()
+    with pooler(postgres_place, "postgres", tmp_path, database) as port:
+        url = f"postgresql+psycopg://postgres@127.0.0.1:{port}/{database}"
+        engine = create_engine(url, connect_args={"prepare_threshold": None})
+        landed = Landed("tests", engine, caller="ann", duplicate_wait=60)
+        app = FastAPI()
+        statuses = [503] * 8 + [201]
+
+        @app.post("/")
+        @landed.once(on_unknown="retry")
+        def pay() -> Response:
+            return Response(status_code=statuses.pop(0))
+
+        install(landed, app, worker=False)
+        with (
+            TestClient(app, headers={"idempotency-key": "k"}) as http,
+            ThreadPoolExecutor(6) as pool,
+        ):
+            assert [http.post("/").status_code for _ in range(8)] == [503] * 8
+            assert list(pool.map(lambda _: http.post("/").status_code, range(6))) == [201] * 6
+        engine.dispose()
+
+
+@pytest.mark.skipif(PGBOUNCER is None, reason="no pgbouncer here: apt-get install pgbouncer")
+def test_asyncpg_works_behind_pgbouncer_with_the_settings_that_the_application_needs_anyway(
+    postgres_place: LogDatabase, tmp_path: Path
+) -> None:
+    database = postgres_place.new_database()
+    without_cache = {
+        "statement_cache_size": 0,
+        "prepared_statement_cache_size": 0,
+        "prepared_statement_name_func": lambda: uuid4().hex,
+    }
+    with pooler(postgres_place, "postgres", tmp_path, database) as port:
+        url = f"postgresql+asyncpg://postgres@127.0.0.1:{port}/{database}"
+        engine = create_async_engine(url, poolclass=NullPool, connect_args=without_cache)
+        landed = Landed("tests", engine, caller="ann")
+        app = FastAPI()
+
+        @landed.effect(key="{order}", on_unknown="incident")
+        async def charge(api, order: int) -> int:
+            return order
+
+        @app.post("/{order}")
+        @landed.once
+        async def pay(order: int) -> int:
+            return (await charge.options(wait=60).now(order)).value
+
+        def post(order: int) -> int:
+            return http.post(f"/{order}", headers={"idempotency-key": f"order-{order}"}).json()
+
+        install(landed, app)
+        with TestClient(app) as http, ThreadPoolExecutor(8) as pool:
+            assert post(0) == 0
+            for _ in ("first requests", "retries"):
+                assert list(pool.map(post, range(24))) == list(range(24))

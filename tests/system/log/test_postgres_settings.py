@@ -1,0 +1,138 @@
+"""What a server, a role or another user of the database has set up changes nothing for us."""
+
+from __future__ import annotations
+
+import re
+from typing import Any
+
+import psycopg
+import pytest
+
+import landed.log
+from landed._internal.errors import ConfigurationError
+from landed.log import PostgresProjection
+from landed.log.model import Appended, FeedPage, FeedRead, NotLoaded, Page, Read
+from landed.log.storage.interface import submit_request
+from landed.log.storage.postgres.commit import BEGIN, DEAD, LOAD, LOCK, SETTINGS, TRY_LOCK, WRITE
+from landed.log.storage.postgres.sessions import BoundStatement, Statement, StatementPipeline
+from tests.log.conformance.suite.trial import expect, key, write
+from tests.log.projections.test_interface import CLIENT, met, step
+from tests.support.logs_on_postgres import LogDatabase, look_into
+from tests.system.log.test_postgres_faults import opened, query_server, role
+
+COMPILED_FROM = 100_000
+"""The default value of ``jit_above_cost``."""
+
+
+async def test_a_postgres_log_write_runs_with_jit_compilation_turned_off(
+    postgres_place: LogDatabase,
+) -> None:
+    """Settings of the planner that make a cheap statement look dear to a server that compiles those."""
+    url = postgres_place.new_log()
+    async with opened(url) as engine:
+        query_server(
+            url,
+            "CREATE TABLE landed.seen (jit text);"
+            "CREATE FUNCTION landed.see() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN"
+            " INSERT INTO landed.seen VALUES (current_setting('jit')); RETURN NEW; END $$;"
+            "CREATE TRIGGER see AFTER INSERT ON landed.landed_log_entries"
+            " FOR EACH ROW EXECUTE FUNCTION landed.see()",
+        )
+        assert await submit_request(engine, write(key(), 1)) == Appended((1,))
+    assert query_server(url, "SELECT jit FROM landed.seen") == "off"
+    with look_into(url) as connection:
+        pipeline = StatementPipeline(connection, prepares=False)
+        pipeline.run(
+            [BoundStatement(BEGIN), BoundStatement(SETTINGS, (b"1s", b"1s", b"1s", b"on"))]
+        )
+        costs = [cost_of(connection, each) for each in (LOCK, TRY_LOCK, LOAD, WRITE, DEAD)]
+    assert max(costs) < COMPILED_FROM, costs
+
+
+def cost_of(connection: psycopg.Connection[Any], statement: Statement) -> float:
+    """What the planner thinks of a statement whose parameters it does not know."""
+    text = statement.sql.decode()
+    count = max(int(number) for number in re.findall(r"\$(\d+)", text))
+    connection.execute(f"PREPARE dear AS {text}")  # type: ignore[call-overload]
+    nothing = ", ".join(["NULL"] * count)
+    found = connection.execute(f"EXPLAIN (FORMAT JSON) EXECUTE dear ({nothing})").fetchone()  # type: ignore[call-overload]
+    connection.execute("DEALLOCATE dear")
+    return float(found[0][0]["Plan"]["Total Cost"])
+
+
+PLANTED = ("unnest(bigint[])", "current_setting(text)", "to_regclass(text)", "unnest(uuid[])")
+
+
+async def test_landed_never_uses_same_named_functions_or_tables_planted_in_the_public_schema(
+    postgres_place: LogDatabase,
+) -> None:
+    """Names without a schema: who may create in ``public`` has code run with the service's rights."""
+    plants = [
+        f"CREATE FUNCTION public.{name} RETURNS text LANGUAGE plpgsql AS"
+        " $$ BEGIN RAISE EXCEPTION 'planted'; END $$"
+        for name in PLANTED
+    ]
+    plants += [
+        "CREATE TABLE public.landed_schema (part text, number int, applied_at timestamptz)",
+        "CREATE TABLE public.landed_log (only_row boolean)",
+        "CREATE TABLE public.landed_projections (name text, config jsonb)",
+        "GRANT ALL ON SCHEMA public TO service; GRANT ALL ON ALL TABLES IN SCHEMA public TO service",
+        "ALTER ROLE service SET search_path = public, pg_catalog",
+    ]
+    with role(postgres_place, "service", *plants) as url:
+        async with opened(url) as engine:
+            assert await submit_request(engine, write(key(), 1)) == Appended((1,))
+            expect(Page, await submit_request(engine, Read(key())))
+            assert len(expect(FeedPage, await submit_request(engine, FeedRead(0))).entries) == 1
+        projection = PostgresProjection(url, name="p", client_id=CLIENT, state_type=int)
+        async with projection.running():
+            await met(projection)
+            await projection.record([step(base=0, version=1)])
+        for table in ("landed_schema", "landed_log", "landed_projections"):
+            assert query_server(url, f"SELECT pg_catalog.count(*) FROM public.{table}") == 0
+
+
+async def test_opening_a_postgres_log_without_a_table_privilege_raises_with_the_grant_statement_to_run(
+    postgres_place: LogDatabase,
+) -> None:
+    """Guards against reporting a permanent rejection as temporary, so that callers wait indefinitely."""
+    url = postgres_place.new_log()
+    async with opened(url) as engine:
+        await submit_request(engine, write(key(), 1))
+    allowed = (
+        "GRANT USAGE ON SCHEMA landed TO reporter",
+        "GRANT ALL ON ALL TABLES IN SCHEMA landed TO reporter",
+        "REVOKE UPDATE ON landed.landed_log_heads FROM reporter",
+    )
+    with role(postgres_place, "reporter", *allowed, log=url) as limited:
+        with pytest.raises(ConfigurationError, match=r"lacks privileges\. Run: GRANT") as rejected:
+            await landed.log.connect(limited)
+        query_server(url, str(rejected.value).partition("Run: ")[2])
+        async with opened(limited) as engine:
+            assert await submit_request(engine, write(key(), 2)) == Appended((2,))
+            query_server(url, "REVOKE UPDATE ON landed.landed_log_heads FROM reporter")
+            reported = expect(NotLoaded, await submit_request(engine, write(key(), 3))).detail
+            assert "permission denied for table landed_log_heads" in reported
+
+
+async def test_a_missing_privilege_on_a_projection_is_named_in_the_error(
+    postgres_place: LogDatabase,
+) -> None:
+    """Guards against reporting a permanent rejection as temporary, so that callers wait indefinitely."""
+    url = postgres_place.new_log()
+    options: dict[str, Any] = {"name": "p", "client_id": CLIENT, "state_type": int}
+    async with PostgresProjection(url, **options).running():
+        pass
+    allowed = (
+        "GRANT USAGE ON SCHEMA landed TO folder",
+        "GRANT ALL ON ALL TABLES IN SCHEMA landed TO folder",
+        "REVOKE DELETE ON landed.landed_request_responses FROM folder",
+    )
+    with (
+        role(postgres_place, "folder", *allowed, log=url) as limited,
+        pytest.raises(
+            ConfigurationError, match=r"GRANT DELETE ON landed\.landed_request_responses TO folder"
+        ),
+    ):
+        async with PostgresProjection(limited, **options).running():
+            raise AssertionError("it must not start")

@@ -1,0 +1,147 @@
+"""Webhooks and effects in the application's own sessions and event loop."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import os
+from pathlib import Path
+
+import httpx
+import pytest
+from sqlalchemy import create_engine
+from sqlalchemy.ext.asyncio import AsyncSession
+from sqlalchemy.orm import sessionmaker
+
+from landed import Api, ConfigurationError, Landed
+from landed.providers import GitHub, Slack, Stripe
+from tests.support.async_drivers import ASYNC_DRIVERS
+from tests.support.databases import AppDb
+from tests.support.sample_app import SampleApp
+
+DATABASES = ["postgres"]
+on_each_driver = pytest.mark.parametrize(("app_db", "driver"), ASYNC_DRIVERS, indirect=["app_db"])
+
+
+@on_each_driver
+async def test_an_effects_now_method_waits_for_its_result_and_raises_inside_a_transaction(
+    app_db: AppDb, driver: str
+) -> None:
+    """Guards against a browser that waits for a URL that never comes, and locks that are held meanwhile."""
+    sample_app = SampleApp(app_db, driver)
+    sample_app.responses = lambda request: httpx.Response(200, json={"url": str(request.url)})
+
+    @sample_app.landed.effect(sample_app.api, key="{order}")
+    async def open_page(api, order: int):
+        return (await api.post(f"/pages/{order}")).json()["url"]
+
+    @sample_app.landed.job(key="{order}")
+    async def too_early(db: AsyncSession, order: int) -> None:
+        with pytest.raises(ConfigurationError, match="transaction is open"):
+            await open_page.now(order)
+
+    async with sample_app:
+        no_worker = await open_page.options(wait=0.01).now(1)
+        assert (no_worker.succeeded, no_worker.value) == (None, None)
+        async with sample_app.landed.lifespan():
+            for _ in range(2):
+                page = await open_page.options(wait=20).now(1)
+                assert (page.succeeded, page.value) == (True, "https://acme.example/pages/1")
+        assert len(sample_app.requested) == 1
+        async with sample_app.sessions.begin() as db:
+            await too_early.later(db, 2)
+        await sample_app.work()
+        async with sample_app.sessions() as db:
+            assert (await too_early.later(db, 2)).state == "done"
+
+
+async def test_an_exception_in_an_effect_before_any_request_is_sent_is_logged(
+    app_db: AppDb, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    """Guards against a bug in an effect that looks like an unresponsive API."""
+    monkeypatch.setenv("BANK_KEY", "k")
+    sample_app = SampleApp(app_db)
+    bank = Api("bank", "http://127.0.0.1:9", headers=lambda: {"key": os.environ["BANK_KEY"]})
+
+    @sample_app.landed.effect(sample_app.api, key="{order}")
+    async def charge(api, order: int):
+        await api.post("/pay", json={}["no such tariff"])
+
+    @sample_app.landed.effect(bank, key="{order}")
+    async def pay_out(api, order: int):
+        await api.post("/payments")
+
+    async with sample_app:
+        monkeypatch.delenv("BANK_KEY")
+        with sample_app.sessions.begin() as db:
+            charge.later(db, 7)
+            pay_out.later(db, 8)
+        with caplog.at_level(logging.ERROR, "landed"):
+            await sample_app.work()
+        with sample_app.sessions() as db:
+            assert (charge.later(db, 7).state, pay_out.later(db, 8).state) == ("unknown", "retry")
+    assert "charge 7 raised an exception" in caplog.text
+    assert "no such tariff" in caplog.text
+    assert "pay_out 8 raised an exception" in caplog.text
+
+
+async def test_the_same_effect_gets_different_idempotency_keys_in_two_separate_databases(
+    tmp_path: Path,
+) -> None:
+    """Guards against a developer whose first order gets the response of production's first order."""
+    keys: list[str] = []
+
+    def respond(request: httpx.Request) -> httpx.Response:
+        keys.append(request.headers["idempotency-key"])
+        return httpx.Response(200)
+
+    for file in ("production", "staging", "production"):
+        engine = create_engine(f"sqlite:///{tmp_path}/{file}.sqlite")
+        landed, api = Landed("shop", sessionmaker(engine)), Api("acme", "https://acme.example")
+        api.transport = httpx.MockTransport(respond)
+
+        @landed.effect(api, key="{order}")
+        async def charge(api, order: int):
+            await api.post("/charges")
+
+        async with landed.lifespan():
+            assert (await charge.options(wait=60).now(1)).succeeded
+        engine.dispose()
+    assert len(keys) == len(set(keys)) == 2
+
+
+def test_missing_secrets_do_not_fail_registration_and_are_all_listed_in_the_startup_error(
+    app_db: AppDb, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Guards against migrations and unit tests that need production's secrets."""
+    names = ("GITHUB_WEBHOOK_SECRET", "SLACK_WEBHOOK_SECRET", "STRIPE_API_KEY", "BANK_KEY")
+    for name in names:
+        monkeypatch.delenv(name, raising=False)
+    sample_app = SampleApp(app_db)
+    bank = Api("bank", "https://bank.example", headers=lambda: {"key": os.environ["BANK_KEY"]})
+    sample_app.landed.webhooks(GitHub())
+    sample_app.landed.webhooks(Slack())
+
+    @sample_app.landed.effect(Stripe.api(), key="{order}")
+    async def pay(api, order: int):
+        await api.post("/pay")
+
+    @sample_app.landed.effect(bank, key="{order}", on_unknown="incident")
+    async def pay_out(api, order: int): ...
+
+    with pytest.raises(ConfigurationError) as raised:
+        asyncio.run(sample_app.landed.start())
+    for name in (*names, "landed dev"):
+        assert name in str(raised.value)
+
+
+def test_a_misconfigured_webhook_source_or_handler_raises_at_registration() -> None:
+    """Guards against mistakes that only show at a customer's request."""
+    landed = Landed("shop", None)
+    with pytest.raises(ConfigurationError, match="sessionmaker"):
+        landed.webhooks(Stripe())
+    landed = Landed("shop", sessionmaker(create_engine("sqlite:///shop.sqlite")))
+    with pytest.raises(ConfigurationError, match=r"not the class: landed.webhooks\(Stripe\(\)\)"):
+        landed.webhooks(Stripe)  # type: ignore[arg-type]
+    with pytest.raises(ConfigurationError, match="at least one event type"):
+        landed.webhooks(Stripe()).on(print)  # type: ignore[arg-type]

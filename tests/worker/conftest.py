@@ -1,0 +1,1 @@
+from tests.worker.virtual_time import simulate  # noqa: F401

@@ -1,0 +1,170 @@
+"""``debounce=True`` and ``later_many``."""
+
+from __future__ import annotations
+
+import asyncio
+import random
+from collections import Counter
+from datetime import timedelta
+from inspect import isawaitable
+from typing import Any
+
+import pytest
+from sqlalchemy import text
+from sqlalchemy.ext.asyncio import AsyncSession
+from sqlalchemy.orm import Session
+
+from landed import ConfigurationError, PayloadMismatchError
+from tests.support.databases import AppDb, on_postgres
+from tests.support.sample_app import until
+from tests.worker.test_dispatcher import App
+
+HOUR = timedelta(hours=1)
+
+
+async def result_of(value: Any) -> Any:
+    return await value if isawaitable(value) else value
+
+
+@pytest.mark.parametrize(
+    ("app_db", "driver"),
+    [("sqlite", "asyncpg"), ("postgres", "asyncpg"), ("postgres", "psycopg")],
+    indirect=["app_db"],
+)
+async def test_bulk_enqueuing_jobs_with_later_many_has_the_same_result_as_enqueuing_them_one_by_one(
+    app_db: AppDb, driver: str, monkeypatch
+):
+    monkeypatch.setattr("landed.worker.store.tasks._INSERT_ROWS", 4)
+    app, rng, ran = App(app_db.url, driver), random.Random(1), Counter[Any]()
+
+    def declare(name: str, **options: Any) -> Any:
+        def run(db: Session, n: int, note: str = "") -> None:
+            ran[name, n, note] += 1
+
+        async def run_async(db: AsyncSession, n: int, note: str = "") -> None:
+            run(db, n, note)
+
+        return app.landed.job(name=name, **options)(run_async if app.is_async else run)
+
+    kinds = {"plain": {}, "keyed": {"key": "{n}"}, "debounced": {"debounce": True}}
+    pairs = {
+        kind: [declare(f"{how} {kind}", **kinds[kind]) for how in ("loop", "bulk")]
+        for kind in kinds
+    }
+    async with app.started():
+        for round_, after in enumerate([None, None, HOUR]):
+            numbers = [rng.randrange(6) + 2 * round_ + 10 * bool(after) for _ in range(9)]
+            calls = [{"n": n, "note": "é\\"} if n % 2 else (n,) for n in numbers]
+            db, handles = app.sessions(), []
+            for loop, bulk in pairs.values():
+                handles.append(await result_of(bulk.options(after=after).later_many(db, calls)))
+                for call, handle in zip(calls, handles[-1], strict=True):
+                    args, kwargs = ((), call) if isinstance(call, dict) else (call, {})
+                    expected = await result_of(loop.options(after=after).later(db, *args, **kwargs))
+                    assert (handle.created, handle.state) == (expected.created, expected.state)
+            await result_of(db.commit())
+            await result_of(db.close())
+            await app.landed.worker().run_until_idle()
+            for (_, bulk), found in zip(pairs.values(), handles, strict=True):
+                assert (await bulk.get(found[-1])).state == ("pending" if after else "done")
+        for kind in kinds:
+            loop, bulk = (
+                {k[1:]: v for k, v in ran.items() if k[0] == f"{how} {kind}"}
+                for how in ("loop", "bulk")
+            )
+            assert bulk == loop != {}
+        db, keyed = app.sessions(), pairs["keyed"][1]
+        with pytest.raises(TypeError, match="a tuple or a dict"):
+            keyed.later_many(db, [100, 101])
+        with pytest.raises(TypeError, match="missing"):
+            keyed.later_many(db, [(100,), ()])
+        with pytest.raises(PayloadMismatchError):
+            await result_of(keyed.later_many(db, [(100, "a"), (100, "b")]))
+        assert await result_of(keyed.later_many(db, [])) == []
+        await result_of(db.rollback())
+        await result_of(db.close())
+        assert await keyed.get(100) is None
+
+
+@on_postgres
+async def test_concurrent_enqueues_of_a_debounced_job_do_not_block_and_merge_into_one_run(
+    app_db: AppDb,
+):
+    app = App(app_db.url)
+
+    @app.landed.job(debounce=True)
+    async def reindex(db: AsyncSession, n: int) -> None:
+        app.recorded.append(n)
+
+    with pytest.raises(ConfigurationError, match="Remove one of the options"):
+        app.landed.job(name="both", key="{n}", debounce=True)(reindex.function.function)
+    async with app.started(), app.sessions() as one, app.sessions() as other:
+        work = app.landed.worker().run_until_idle
+        created = [await reindex.later(db, 1) for db in (one, other, one)]
+        assert [job.created for job in created] == [True, True, False]
+        await one.commit()
+        await other.commit()
+        await work()
+        assert [(await reindex.get(job)).state for job in created] == ["done", "cancelled", "done"]
+        delayed = await reindex.options(after=HOUR).later(one, 1)
+        await one.commit()
+        assert (await reindex.later(one, 1)).key == delayed.key
+        await one.commit()
+        assert (await reindex.options(after=HOUR).later(one, 1)).key == delayed.key
+        await work()
+        assert app.recorded == [1], "it waits for the open transaction"
+        await one.commit()
+        await work()
+        assert app.recorded == [1, 1], "it runs at the earliest requested time"
+
+
+@on_postgres
+@pytest.mark.parametrize("isolation", ["READ COMMITTED", "REPEATABLE READ"])
+async def test_an_immediate_debounced_enqueue_is_not_postponed_by_a_concurrent_delayed_enqueue(
+    app_db: AppDb, isolation: str
+):
+    app = App(app_db.url, isolation_level=isolation)
+
+    @app.landed.job(debounce=True)
+    async def reindex(db: AsyncSession, n: int) -> None:
+        app.recorded.append(n)
+
+    async with app.started(), app.sessions() as one, app.sessions() as other:
+        await reindex.options(after=HOUR).later(one, 1)
+        unrelated = await reindex.options(after=HOUR).later(one, 2)
+        prompt = await reindex.later(other, 1)
+        await one.commit()
+        await other.commit()
+        async with app.working(poll_s=0.02, queues=["handle"]):
+            await until(lambda: app.recorded)
+        states = [(await reindex.get(job)).state for job in (prompt, unrelated)]
+        assert (app.recorded, states) == ([1], ["cancelled", "pending"])
+
+
+@on_postgres
+async def test_a_debounced_job_sees_every_concurrent_commit_and_never_overlaps_itself(
+    app_db: AppDb,
+):
+    app, seen, running = App(app_db.url), {}, Counter[int]()
+    overlaps: list[int] = []
+
+    @app.landed.job(debounce=True)
+    async def count(db: AsyncSession, n: int) -> None:
+        running[n] += 1
+        overlaps.extend([n] * (running[n] - 1))
+        seen[n] = await db.scalar(text(f"SELECT count(*) FROM changes WHERE n = {n}"))
+        await db.execute(text("SELECT pg_sleep(0.01)"))
+        running[n] -= 1
+
+    async def change(n: int, rng: random.Random) -> None:
+        for _ in range(3):
+            async with app.sessions.begin() as db:
+                await db.execute(text(f"INSERT INTO changes VALUES ({n})"))
+                await count.later(db, n)
+                await db.execute(text(f"SELECT pg_sleep({rng.random() / 30})"))
+
+    app_db.transact(lambda conn: conn.exec_driver_sql("CREATE TABLE changes (n int)"))
+    async with app.started(), app.working(poll_s=0.05):
+        await asyncio.gather(*(change(n // 3, random.Random(n)) for n in range(18)))
+        await until(lambda: seen == dict.fromkeys(range(6), 9))
+    assert overlaps == []

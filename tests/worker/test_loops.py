@@ -1,0 +1,113 @@
+"""Wake-ups and the loops of a worker, on simulated time and without a database."""
+
+from __future__ import annotations
+
+import asyncio
+from collections import deque
+from typing import Any
+
+import pytest
+
+from landed._internal.errors import StorageError
+from landed._internal.instrumentation import ignore_event
+from landed.worker.dispatch import loops
+from landed.worker.dispatch.loops import DEBOUNCE_S, Grace, Signal, Wakeup, WorkerRun, run_loop
+
+pytestmark = pytest.mark.simulated_loop
+
+
+class Scripted:
+    """A loop that returns the given counts, and then 0. ``None`` is a failure."""
+
+    name = "scripted"
+
+    def __init__(self, *counts: int | None) -> None:
+        self.counts = deque(counts)
+        self.rounds = 0
+
+    async def run_once(self) -> int:
+        self.rounds += 1
+        count = self.counts.popleft() if self.counts else 0
+        if count is None:
+            raise StorageError("the database is down")
+        return count
+
+
+async def run_for(seconds: float, loop: Any, run: WorkerRun, **options: Any) -> None:
+    asyncio.get_running_loop().call_later(seconds, run.stop)
+    await run_loop(loop, run, **{"on_event": ignore_event, **options})
+
+
+async def test_a_worker_loop_reports_a_storage_failure_and_continues():
+    events: list[str] = []
+    loop = Scripted(None, None, 1)
+    await run_for(10, loop, WorkerRun(), on_event=lambda name, _: events.append(name))
+    assert events == ["worker.storage_failed"] * 2
+    assert 10 < loop.rounds < 25, "an idle loop backs off to the poll interval"
+
+
+@pytest.mark.parametrize(("ignores_wakeups", "rounds"), [(False, 2), (True, 1)])
+async def test_a_wakeup_during_a_loop_iteration_is_not_lost(monkeypatch, ignores_wakeups, rounds):
+    monkeypatch.setattr(loops, "BACKOFF_MIN_S", 3600.0)
+    run = WorkerRun(poll_s=3600.0)
+
+    class Woken(Scripted):
+        async def run_once(self) -> int:
+            if not self.rounds:
+                run.wake()
+            return await super().run_once()
+
+    loop = Woken()
+    loop.ignores_wakeups = ignores_wakeups
+    await run_for(10, loop, run)
+    assert loop.rounds == rounds
+
+
+async def test_a_stopping_worker_cancels_a_loop_iteration_that_outlasts_the_grace_period():
+    class Hanging(Scripted):
+        async def run_once(self) -> int:
+            await asyncio.Event().wait()
+            return 1
+
+    started_s = asyncio.get_running_loop().time()
+    await run_for(1, Hanging(), WorkerRun(grace=Grace(5)))
+    assert asyncio.get_running_loop().time() - started_s == pytest.approx(6)
+
+
+async def test_the_first_worker_wakeup_is_immediate_and_later_wakeups_are_debounced():
+    signal = Signal()
+    first = signal.next
+    signal.wake_debounced()
+    assert first.is_set()
+    second, started_s = signal.next, asyncio.get_running_loop().time()
+    for _ in range(100):
+        signal.wake_debounced()
+    assert signal.next is second
+    await second.wait()
+    assert asyncio.get_running_loop().time() - started_s == pytest.approx(DEBOUNCE_S)
+
+
+@pytest.mark.parametrize(("serves_all_queues", "remote_count"), [(True, 0), (False, 1)])
+async def test_a_wakeup_notifies_other_processes_unless_a_local_worker_serves_all_queues(
+    serves_all_queues, remote_count
+):
+    remote: list[None] = []
+    wakeup, woken = Wakeup(lambda: remote.append(None)), asyncio.Event()
+    with wakeup.subscribe(woken.set, serves_all_queues=serves_all_queues):
+        wakeup.notify()
+        await woken.wait()
+    assert len(remote) == remote_count
+
+
+@pytest.mark.real_loop
+async def test_a_wakeup_skips_a_subscriber_whose_event_loop_is_closed():
+    wakeup, woken = Wakeup(), asyncio.Event()
+    forgotten = wakeup.subscribe(pytest.fail)
+
+    async def subscribe() -> None:
+        forgotten.__enter__()
+
+    await asyncio.to_thread(asyncio.run, subscribe())
+    with wakeup.subscribe(woken.set):
+        wakeup.notify()
+        await woken.wait()

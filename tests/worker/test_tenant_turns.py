@@ -1,0 +1,110 @@
+"""One tenant's backlog does not delay another tenant's tasks of the same function."""
+
+from __future__ import annotations
+
+import asyncio
+from collections import Counter
+from contextvars import ContextVar
+from datetime import timedelta
+from typing import Any
+
+import pytest
+from sqlalchemy import create_engine, update
+from sqlalchemy.orm import Session, sessionmaker
+
+from landed import Api, Landed, Tenants
+from landed.worker.dispatch import tenant_turns
+from tests.support.databases import AppDb, on_postgres
+from tests.support.internals import tasks
+from tests.support.sample_app import until
+from tests.worker.test_dispatcher import _ROWS_READ, scalar
+
+pytestmark = pytest.mark.slow
+
+tenant: ContextVar[str] = ContextVar("tenant")
+
+
+def activate(name: str) -> Any:
+    token = tenant.set(name)
+    yield
+    tenant.reset(token)
+
+
+class Shop:
+    def __init__(self, url: str) -> None:
+        self.engine = create_engine(url)
+        self.sessions = sessionmaker(self.engine)
+        tenants = Tenants(current=tenant.get, activate=activate)
+        self.landed = Landed("tests", self.sessions, tenants=tenants)
+        self.ran: list[str | None] = []
+
+        @self.landed.job
+        def job(db: Session, n: int) -> None:
+            self.ran.append(tenant.get(None))
+
+        @self.landed.effect(Api("mail", concurrency=1), key="{n}", on_unknown="retry")
+        async def effect(api: Any, n: int) -> None:
+            self.ran.append(tenant.get())
+
+        self.tasks = {"job": job, "effect": effect}
+
+    def enqueue(self, kind: str, counts: dict[str, int], **options: Any) -> None:
+        with self.sessions.begin() as db:
+            for name, count in counts.items():
+                with self.landed.for_tenant(name):
+                    for n in range(count):
+                        self.tasks[kind].options(**options).later(db, n)
+
+    async def work_until(self, count: int) -> None:
+        worker = self.landed.worker(concurrency=1, queues=["handle", "effect"])
+        running = asyncio.create_task(worker.run())
+        await until(lambda: len(self.ran) >= count)
+        worker.stop()
+        await running
+        await self.landed.close()
+        self.engine.dispose()
+
+
+@pytest.mark.parametrize("kind", ["job", "effect"])
+async def test_a_worker_runs_the_tasks_of_different_tenants_round_robin(app_db: AppDb, kind: str):
+    shop = Shop(app_db.url)
+    await shop.landed.start()
+    shop.enqueue(kind, {"big": 24, "large": 24, "a": 1, "z": 1})
+    # These have nothing due, and are more than one query checks.
+    idle = {f"idle{n}": 1 for n in range(tenant_turns._PROBES + 1)}
+    shop.enqueue(kind, idle, after=timedelta(days=1))
+    await shop.work_until(24)
+    counts = Counter(shop.ran[:24])
+    assert (counts["a"], counts["z"]) == (1, 1)
+    assert min(counts["big"], counts["large"]) >= 7, shop.ran
+
+
+async def test_tasks_without_a_tenant_get_a_fair_share_beside_a_tenants_backlog(app_db: AppDb):
+    shop = Shop(app_db.url)
+    await shop.landed.start()
+    shop.enqueue("job", {"first": 3, "none": 12, "big": 24})
+    forget = update(tasks).where(tasks.c.tenant == "none").values(tenant=None)
+    app_db.transact(lambda conn: conn.execute(forget))
+    await shop.work_until(24)
+    counts = Counter(shop.ran[:24])
+    assert min(counts[None], counts["big"]) >= 6, shop.ran
+
+
+@on_postgres
+async def test_round_robin_scheduling_does_not_scan_the_backlog(app_db: AppDb):
+    shop = Shop(app_db.url)
+    await shop.landed.start()
+    fill = """
+        INSERT INTO landed.landed_tasks (task_id, kind, queue, function, key, state, body, created_at, ready_at, tenant)
+        SELECT gen_random_uuid(), 'job', 'handle', 'job', n, 'queued', '{"n": 1}', 1,
+          CASE WHEN mod(n, 2) = 0 THEN n ELSE 9e18 END, CASE WHEN mod(n, 2) = 0 THEN 'big' ELSE 'later' END
+        FROM generate_series(1, 20000) n"""
+    settings = "ALTER TABLE landed.landed_tasks SET (autovacuum_enabled = off)"
+    app_db.transact(lambda conn: [conn.exec_driver_sql(one) for one in (settings, fill)])
+    shop.enqueue("job", {"small": 1})
+    await shop.work_until(20)
+    assert "small" in shop.ran[:20]
+    app_db.engine.dispose()
+    others = "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database()"
+    await until(lambda: scalar(app_db, others) == 1)  # a session reports when it ends
+    assert {name: n for name, n in scalar(app_db, _ROWS_READ).items() if n > 2000} == {}
