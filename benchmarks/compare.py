@@ -50,7 +50,7 @@ class Application(NamedTuple):
 
 APPLICATIONS: Final = {
     "order/Landed": Application(
-        "examples/route_run.py", "`Landed`, `install`, `Key`, `idempotency_key`, `run`"
+        "examples/idempotency/route_run.py", "`Landed`, `install`, `Key`, `idempotency_key`, `run`"
     ),
     "order/SQLAlchemy": Application("benchmarks/compared/order_sqlalchemy.py", "nothing"),
     "order/eventsourcing": Application(
@@ -63,7 +63,7 @@ APPLICATIONS: Final = {
         "`DBOS`, `launch`, `workflow`, `SetWorkflowID`, `SQLAlchemyDatasource`, `transaction`, `sql_session`",
     ),
     "card/Landed": Application(
-        "examples/gift_cards.py",
+        "examples/aggregates/gift_cards.py",
         "`Landed`, `install`, `Key`, `idempotency_key`, `Rejected`, `Store`, `Value`, `Event`, `aggregate`, `execute`, `load`",
     ),
     "card/SQLAlchemy": Application("benchmarks/compared/card_sqlalchemy.py", "nothing"),
@@ -72,7 +72,7 @@ APPLICATIONS: Final = {
     ),
     "card/DBOS": Application("benchmarks/compared/card_dbos.py", "as above"),
     "paid/Landed": Application(
-        "examples/paid_orders.py",
+        "examples/webhooks/paid_orders.py",
         "`Landed`, `webhooks`, `on`, `effect`, `later`, `done`, `install`, `Key`, `idempotency_key`, `run`",
     ),
     "paid/SQLAlchemy": Application("benchmarks/compared/paid_sqlalchemy.py", "nothing"),

@@ -51,8 +51,8 @@ TESTS = [
     "tests/cli/test_help.py",
     "tests/cli/test_operator_output.py",
     "examples/test_examples.py",
-    "examples/test_paid_orders.py",
-    "examples/flask_shop",
+    "examples/webhooks/test_paid_orders.py",
+    "examples/applications/flask_shop",
 ]
 
 THIRD_PARTY_WARNINGS = [

@@ -61,7 +61,7 @@ def test_the_django_projects_webhook_job_and_effect_tests_pass(
 
 
 def test_the_django_shop_example_passes_its_own_tests(tmp_path):
-    manage = Path(__file__).parents[2] / "examples/django_shop/manage.py"
+    manage = Path(__file__).parents[2] / "examples/applications/django_shop/manage.py"
     ran = forked.run([sys.executable, str(manage), "test", "shop"], cwd=tmp_path, timeout=120)
     assert ran.returncode == 0, ran.stderr
     assert "no issues" in ran.stdout + ran.stderr

@@ -59,9 +59,10 @@ def run_sources() -> dict[Path, str]:
     tests = [*(ROOT / "tests").rglob("*.py"), *(ROOT / "examples").rglob("test*.py")]
     sources = {path: path.read_text("utf-8") for path in tests if path != Path(__file__)}
     words = set(re.findall(r"\w+", " ".join([*sources.values(), *map(str, tests)])))
-    for path in [*(ROOT / "examples").rglob("*.py"), *(ROOT / "demo").rglob("*.py")]:
-        if Path(path.relative_to(ROOT).parts[1]).stem in words:
-            sources[path] = path.read_text("utf-8")
+    for folder in [*(ROOT / "examples").iterdir(), ROOT / "demo"]:
+        for path in folder.rglob("*.py"):
+            if Path(path.relative_to(folder).parts[0]).stem in words:
+                sources[path] = path.read_text("utf-8")
     return sources
 
 

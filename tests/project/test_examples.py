@@ -29,7 +29,8 @@ EXPECTED_OUTPUT = {
 
 @pytest.mark.parametrize("name", sorted(EXPECTED_OUTPUT))
 def test_each_example_script_runs_and_prints_its_expected_output(name: str, tmp_path: Path) -> None:
-    ran = forked.run([sys.executable, str(EXAMPLES / name)], cwd=tmp_path, timeout=120)
+    (script,) = EXAMPLES.glob(f"*/{name}")
+    ran = forked.run([sys.executable, str(script)], cwd=tmp_path, timeout=120)
     assert (ran.returncode, ran.stderr) == (0, "")
     for words in EXPECTED_OUTPUT[name]:
         assert words in ran.stdout

@@ -13,7 +13,7 @@ from tests.log.commands.scenarios.faulty import LoseResponse
 from tests.log.offline.devices import Device, landed, world
 
 SPEC = importlib.util.spec_from_file_location(
-    "two_devices", Path(__file__).parents[3] / "examples/two_devices.py"
+    "two_devices", Path(__file__).parents[3] / "examples/offline/two_devices.py"
 )
 example = importlib.util.module_from_spec(SPEC)
 SPEC.loader.exec_module(example)

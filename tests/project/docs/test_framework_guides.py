@@ -31,7 +31,7 @@ class WebhookTests(TestCase):
 @pytest.mark.slow
 def test_the_django_guide_examples_run(tmp_path):
     page = Page("docs/frameworks/django.md")
-    shutil.copytree(ROOT / "examples/django_shop", tmp_path, dirs_exist_ok=True)
+    shutil.copytree(ROOT / "examples/applications/django_shop", tmp_path, dirs_exist_ok=True)
     *apps, urls = page.source("INSTALLED_APPS +=").splitlines()
     settings = (tmp_path / "shop/settings.py").read_text().replace('    "landed.django",\n', "")
     effects = page.source("landed = Landed"), page.source("def paid"), page.source("def refund(")

@@ -75,7 +75,7 @@ async def test_the_aggregates_examples_run():
 
 
 async def test_the_unique_values_example_runs():
-    example = runpy.run_path(str(ROOT / "examples/unique_email.py"))
+    example = runpy.run_path(str(ROOT / "examples/aggregates/unique_email.py"))
     accounts, app = example["landed"], example["app"]
     async with httpx.AsyncClient(transport=httpx.ASGITransport(app), base_url="http://x") as http:
 

@@ -40,8 +40,8 @@ def aws(monkeypatch):
 
 
 def load_sqs(*, batch=10):
-    """Run ``examples/sqs.py`` without its long poll, and return its names."""
-    source = (ROOT / "examples/sqs.py").read_text("utf-8")
+    """Run ``examples/brokers/sqs.py`` without its long poll, and return its names."""
+    source = (ROOT / "examples/brokers/sqs.py").read_text("utf-8")
     source = source.replace("WaitTimeSeconds=5", "WaitTimeSeconds=0")
     exec(source.replace("Messages=10", f"Messages={batch}"), names := {})
     return names

@@ -43,7 +43,7 @@ def dying(app: str, kills: int, environ: Mapping[str, str]) -> Iterator[str]:
     """Run an application for the time of the block, and kill it so often; gives its address."""
     listening = socket.create_server(("127.0.0.1", 0))
     program = [sys.executable, "-m", "tests.system.applications.dying_app"]
-    path = os.pathsep.join([str(ROOT / "examples"), os.environ.get("PYTHONPATH", "")])
+    path = os.pathsep.join([str(ROOT / "examples/webhooks"), os.environ.get("PYTHONPATH", "")])
     running = forked.Popen(
         [*program, app, str(listening.fileno()), str(kills)],
         stdin=subprocess.PIPE,

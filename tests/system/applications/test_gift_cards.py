@@ -12,11 +12,11 @@ from types import ModuleType
 from typing import Any
 
 import pytest
+from examples import test_examples
 from sqlalchemy import create_engine, text
 from sqlalchemy.orm import Session, sessionmaker
 from starlette.testclient import TestClient
 
-import test_examples
 from landed import Key, Landed
 from landed.aggregates import Store
 from tests.aggregates.shop import Card, evolve_card, issue

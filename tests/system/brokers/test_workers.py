@@ -32,7 +32,7 @@ async def test_the_example_stock_worker_handles_a_duplicated_order_message_once(
         **os.environ,
         "ORDERS_URL": broker.inbox_url(name),
         "STOCK_URL": broker.url(name + "out"),
-        "PYTHONPATH": os.pathsep.join([str(ROOT), str(ROOT / "examples")]),
+        "PYTHONPATH": os.pathsep.join([str(ROOT), str(ROOT / "examples/brokers")]),
     }
     command = [sys.executable, "-m", *COMMANDS[application]]
     async with peer_of(broker) as peer:

@@ -58,7 +58,7 @@ run("127.0.0.1", 0, site, threading=True, on_bind=lambda port: print(port, flush
 
 @pytest.fixture
 def admin_url(tmp_path: Path) -> Iterator[str]:
-    example = str(Path(__file__).parents[3] / "examples/django_shop")
+    example = str(Path(__file__).parents[3] / "examples/applications/django_shop")
     environ = {**os.environ, "DJANGO_SETTINGS_MODULE": "shop.settings", "LANDED_DEV": "1"}
     command = [sys.executable, "-c", f"import sys; sys.path.insert(0, {example!r})\n{SERVER}"]
     with forked.Popen(command, cwd=tmp_path, env=environ, stdout=subprocess.PIPE) as server:

@@ -1,4 +1,4 @@
-"""Run examples/subscriptions through ordinary events, and count what each of them costs."""
+"""Run examples/applications/subscriptions through ordinary events, and count what each of them costs."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""examples/subscriptions in real processes, with its own PostgreSQL, Prometheus and fake providers."""
+"""examples/applications/subscriptions in real processes, with its own PostgreSQL, Prometheus and fake providers."""
 
 from __future__ import annotations
 
@@ -14,13 +14,13 @@ from pathlib import Path
 from typing import NamedTuple
 
 import httpx
-from examples.subscriptions.fake_providers import FakeProviders
+from examples.applications.subscriptions.fake_providers import FakeProviders
 from starlette.responses import PlainTextResponse
 
 from tests.support.serving import served
 from tests.system.deployment.servers import WITHIN_S, Machine, Postgres, Process, wait_for
 
-EXAMPLE = Path(__file__).parents[3] / "examples/subscriptions"
+EXAMPLE = Path(__file__).parents[3] / "examples/applications/subscriptions"
 APP = "subscriptions.main:app"
 FORMS = ("embedded", "separate")
 WEB_PROCESSES = 2  # as in the example's gunicorn.conf.py

@@ -9,7 +9,7 @@ import json
 from collections import Counter
 from dataclasses import dataclass, field
 
-from examples.subscriptions.fake_providers import FakeProviders
+from examples.applications.subscriptions.fake_providers import FakeProviders
 
 from tests.system.ordinary_days.deployment import Deployment
 from tests.system.ordinary_days.traffic import CREDITS, Customer

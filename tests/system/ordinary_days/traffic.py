@@ -11,7 +11,7 @@ from itertools import count
 from uuid import uuid4
 
 import httpx
-from examples.subscriptions.fake_providers import DECLINED_CARD, FULL_REGION, GOOD_CARD
+from examples.applications.subscriptions.fake_providers import DECLINED_CARD, FULL_REGION, GOOD_CARD
 
 from tests.system.ordinary_days.deployment import Deployment
 

@@ -28,9 +28,9 @@ WHEEL = ROOT / f"dist/landed-{__version__}-py3-none-any.whl"
 SDIST = ROOT / f"dist/landed-{__version__}.tar.gz"
 BROKERS = ("kafka", "nats", "rabbitmq")
 SCRIPTS = {
-    "": [[HERE / "core.py"], [EXAMPLES / "lost_response.py"]],
+    "": [[HERE / "core.py"], [EXAMPLES / "event_log/lost_response.py"]],
     "celeriant": [[HERE / "with_celeriant.py"]],
-    "django": [[EXAMPLES / "django_shop/manage.py", "test", "shop"]],
+    "django": [[EXAMPLES / "applications/django_shop/manage.py", "test", "shop"]],
     "encryption": [[HERE / "core.py"]],
     "fastapi": [[HERE / "with_fastapi.py"]],
     "flask": [[HERE / "with_flask.py"]],
@@ -43,7 +43,7 @@ def run(*command, cwd, **environ):
     ran = subprocess.run(
         command,
         cwd=cwd,
-        env={**os.environ, "PYTHONPATH": str(EXAMPLES), **environ},
+        env={**os.environ, "PYTHONPATH": str(EXAMPLES / "idempotency"), **environ},
         capture_output=True,
         text=True,
         timeout=200,

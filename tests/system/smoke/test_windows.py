@@ -18,7 +18,7 @@ def run_as_on_windows(script, *arguments, cwd, **environ):
     ran = subprocess.run(
         [sys.executable, *strict, HERE / "as_on_windows.py", script, *arguments],
         cwd=cwd,
-        env={**os.environ, "PYTHONPATH": str(ROOT / "examples"), **environ},
+        env={**os.environ, "PYTHONPATH": str(ROOT / "examples/idempotency"), **environ},
         capture_output=True,
         encoding="utf-8",
         timeout=200,
@@ -50,7 +50,7 @@ def test_webhooks_jobs_effects_outbox_and_cli_run_on_async_psycopg_under_simulat
     [
         [HERE / "with_fastapi.py"],
         [HERE / "with_flask.py"],
-        [ROOT / "examples/django_shop/manage.py", "test", "shop"],
+        [ROOT / "examples/applications/django_shop/manage.py", "test", "shop"],
     ],
     ids=["fastapi", "flask", "django"],
 )

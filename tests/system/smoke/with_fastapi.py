@@ -1,4 +1,4 @@
-"""Retry a request to the idempotent route of examples/route_once.py."""
+"""Retry a request to the idempotent route of examples/idempotency/route_once.py."""
 
 import asyncio
 

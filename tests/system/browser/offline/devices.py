@@ -45,7 +45,7 @@ class Shop:
             free.bind(("127.0.0.1", 0))
             self.port = free.getsockname()[1]
         self.folder, self._app = folder, app
-        self._environment = {"PYTHONPATH": f"{ROOT / 'src'}:{ROOT / 'examples'}"}
+        self._environment = {"PYTHONPATH": f"{ROOT / 'src'}:{ROOT / 'examples/offline'}"}
         if log:
             self._environment["SHOP_LOG"] = log
         self.url = f"http://localhost:{self.port}"

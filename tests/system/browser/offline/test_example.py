@@ -55,7 +55,7 @@ def test_the_example_page_saves_items_without_a_server_and_shares_them_with_a_de
     other.get_by_text("milk").click()
     expect(items).to_have_text(["bread"], timeout=PATIENCE_S * 1000)
     device = forked.run(
-        [sys.executable, str(ROOT / "examples/shopping_device.py"), "tea"],
+        [sys.executable, str(ROOT / "examples/offline/shopping_device.py"), "tea"],
         cwd=shop.folder,
         env={**os.environ, "SHOP_URL": shop.url},
         timeout=PATIENCE_S,

@@ -1,6 +1,6 @@
 """An outbox relay that can be killed at any point without writing a row twice.
 
-    python examples/outbox_worker.py
+    python examples/event_log/outbox_worker.py
 
 Each row's id is its client sequence. An in-memory counter would restart after a crash and give an
 already written row a new sequence, which the log would accept as a new event.

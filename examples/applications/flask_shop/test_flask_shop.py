@@ -3,13 +3,13 @@ from datetime import timedelta
 
 import httpx
 import pytest
-from shop import create_app
 from shop.charges import charge
 from shop.extensions import db, landed
 from shop.models import Order, User
 from shop.payments import refund, stripe
 
 from landed.testing import harness_sync
+from shop import create_app
 
 ADA = {"Authorization": "Bearer ada"}
 

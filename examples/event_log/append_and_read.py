@@ -1,6 +1,6 @@
 """Write to the event log, and see it reject a duplicate and a stale write.
 
-python examples/append_and_read.py
+python examples/event_log/append_and_read.py
 """
 
 import asyncio

@@ -1,6 +1,6 @@
 """A write commits but its response is lost. The retry finds the committed write.
 
-    python examples/lost_response.py
+    python examples/event_log/lost_response.py
 
 A seat can be booked once. A naive retry would get a version conflict, mistake it for a failure, and
 write the booking again under a new sequence number.

@@ -1,9 +1,9 @@
 """Save notes on an offline device and sync them later, without losses or duplicates.
 
-    python examples/field_notes.py note "two herons at the weir"
-    python examples/field_notes.py list
-    python examples/field_notes.py sync                  # to a local log.sqlite
-    python examples/field_notes.py sync landed://host:10000
+    python examples/offline/field_notes.py note "two herons at the weir"
+    python examples/offline/field_notes.py list
+    python examples/offline/field_notes.py sync                  # to a local log.sqlite
+    python examples/offline/field_notes.py sync landed://host:10000
 
 Without arguments, it runs a short demonstration. Notes are stored in ./field-notes.db.
 """

@@ -1,6 +1,6 @@
 """A payment API that clients can retry safely. Three calls with one key create one charge.
 
-    python examples/idempotent_api.py
+    python examples/idempotency/idempotent_api.py
 
 The charge and its key commit together. A client with an unknown outcome can look up its key, or
 tombstone it so that a delayed request never runs.

@@ -1,6 +1,6 @@
 """Two devices edit the same trip offline, and the projection resolves the conflicts.
 
-    python examples/two_devices.py
+    python examples/offline/two_devices.py
 
 No edit is rejected or lost. The log gives all edits one order, and the state is a pure function of
 that order. The title is last-writer-wins, and the packing list is an observed-remove set.

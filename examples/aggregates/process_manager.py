@@ -1,6 +1,6 @@
 """A process manager: hold a seat, charge for it, and then confirm the booking or release the seat.
 
-python examples/process_manager.py       SQLite in this folder, and a bank that is simulated
+python examples/aggregates/process_manager.py       SQLite in this folder, and a bank that is simulated
 """
 
 import asyncio
