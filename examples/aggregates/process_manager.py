@@ -85,9 +85,13 @@ def settle(booking: Booking, shows: Mapping[str, Show], is_paid: bool | None):
     return [Ended("cancelled")], {booking.show: [SeatsChanged(1)]}
 
 
+def show_of(booking: Booking) -> list[str]:
+    return [booking.show]
+
+
 @charge.done
 def finish_payment(result: Result, db: Session) -> None:
-    both = bookings[result.key], shows.related(lambda booking: [booking.show])
+    both = bookings[result.key], shows.related(show_of)
     store.execute_sync(both, settle, result.succeeded, key=Key.shared(f"settle/{result.key}"))
 
 

@@ -68,8 +68,11 @@ emails = store.aggregate("email", Claim(), evolve_claim)
 @app.post("/accounts/{id}/email")
 async def post_email(id: str, email: str, key: Key = landed.idempotency_key()) -> Loaded[Account]:
     email = email.strip().lower()
-    old_and_new = emails.related(lambda account: [account.email or email, email])
+
+    def old_and_new(account: Account) -> list[str]:
+        return [account.email or email, email]
+
     account, _ = await store.execute(
-        (accounts[id].existing(), old_and_new), change_email, id, email, key=key
+        (accounts[id].existing(), emails.related(old_and_new)), change_email, id, email, key=key
     )
     return account

@@ -38,7 +38,7 @@ async def main():
         print("arguments:", list(tool.input_schema["properties"]))
         for cents in (500, 500, 900):
             result = await client.call_tool("refund", {"order": 7, "cents": cents})
-            print(cents, "cents:", result.content[0].text)
+            print(cents, "cents:", *(part.text for part in result.content if part.type == "text"))
     await engine.dispose()
 
 

@@ -3,7 +3,7 @@
 import os
 from http.server import BaseHTTPRequestHandler, HTTPServer
 
-seen = set()
+seen: set[str] = set()
 
 
 class Warehouse(BaseHTTPRequestHandler):

@@ -10,7 +10,7 @@ from typing import Annotated
 
 from fastapi import Depends, FastAPI, Header, HTTPException, Request
 from pydantic import BaseModel, Field
-from sqlalchemy import ForeignKey, func, select, update
+from sqlalchemy import ForeignKey, select, update
 from sqlalchemy.event import listen
 from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker, create_async_engine
 from sqlalchemy.orm import DeclarativeBase, Mapped, mapped_column
@@ -138,13 +138,13 @@ async def paid(event: ReceivedEvent, db: AsyncSession) -> None:
     order = await locked(db, order_id)
     if order.payment:  # Stripe may report one payment in two events
         return
-    order.payment = event.object["payment_intent"]
+    order.payment = payment = event.object["payment_intent"]
     if order.state == "reserved":
         order.state = "paid"
         seats = await db.scalars(select(Seat.number).where(Seat.order_id == order.id))
         await issue.later(db, order.id, concert=order.concert_id, seats=sorted(seats))
     else:  # too late: the seats are free again, or the concert is cancelled
-        await refund.later(db, order.id, payment=order.payment)
+        await refund.later(db, order.id, payment=payment)
 
 
 # Tickets
@@ -217,15 +217,17 @@ async def hold_seats(db: AsyncSession, concert_id: int, wanted: Reservation, use
     order = Order(concert_id=concert_id, user=user)
     db.add(order)
     await db.flush()
-    taken = await db.execute(
+    taken = await db.scalars(
         update(Seat)
         .where(Seat.concert_id == concert_id, Seat.number.in_(wanted.seats))
         .where(Seat.order_id.is_(None))
         .values(order_id=order.id)
+        .returning(Seat.cents)
     )
-    if taken.rowcount < len(wanted.seats):
+    prices = taken.all()
+    if len(prices) < len(wanted.seats):
         raise Rejected("taken", "not all of these seats are free")
-    order.cents = await db.scalar(select(func.sum(Seat.cents)).where(Seat.order_id == order.id))
+    order.cents = sum(prices)
     await expire.options(after=HOLD).later(db, order.id)
     return Reserved(id=order.id, cents=order.cents)
 

@@ -200,7 +200,7 @@ class FakeProviders:
         self.webhooks: list[dict] = []
         self.pages: list[dict] = []
         self._service_url = service_url
-        self.app = FastAPI(lifespan=self._deliver_webhooks if service_url else None)
+        self.app: FastAPI = FastAPI(lifespan=self._deliver_webhooks if service_url else None)
         self.app.include_router(self.stripe.router)
         self.app.include_router(self.hosting.router)
         self.app.post("/mail/messages")(self._receive_mail)

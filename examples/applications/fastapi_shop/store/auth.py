@@ -26,6 +26,6 @@ def find_operator(email: str, token: str) -> str | None:
 
 async def staff(request: Request) -> Operator:
     login = await HTTPBasic()(request)
-    if name := await run_in_threadpool(find_operator, login.username, login.password):
+    if login and (name := await run_in_threadpool(find_operator, login.username, login.password)):
         return Operator(name)
     raise HTTPException(401, headers={"WWW-Authenticate": "Basic"})

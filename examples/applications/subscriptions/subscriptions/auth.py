@@ -38,6 +38,7 @@ async def get_caller(account: CurrentAccount) -> tuple[str, int]:
 
 async def authenticate_operator(request: Request) -> Operator:
     login = await HTTPBasic()(request)
-    if not secrets.compare_digest(login.password.encode(), settings.OPERATOR_PASSWORD.encode()):
+    password = settings.OPERATOR_PASSWORD.encode()
+    if login is None or not secrets.compare_digest(login.password.encode(), password):
         raise HTTPException(401, headers={"WWW-Authenticate": "Basic"})
     return Operator(login.username)

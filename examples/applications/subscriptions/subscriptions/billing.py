@@ -49,5 +49,5 @@ async def payment_failed(event: ReceivedEvent, db: AsyncSession) -> None:
 async def remind(db: AsyncSession, invoice: str, attempt: int, template: str) -> None:
     # Cancelling this job on invoice.paid would not be enough, because that event can be late.
     current = await stripe_client.v1.invoices.retrieve_async(invoice)
-    if current.status == "open":
+    if current.status == "open" and current.customer_email:
         await send_mail.later(db, template, about=f"{invoice}-{attempt}", to=current.customer_email)

@@ -39,6 +39,8 @@ async def provisioned(result: Result, db: AsyncSession) -> None:
         await notify(db, account, "workspace.ready", {"region": account.region})
     else:
         account.state = "refused"
+        assert account.first_payment is not None  # provisioning starts after the first payment
+        assert account.stripe_subscription is not None
         await refund.later(db, account.id, account.first_payment)
         await unsubscribe.later(db, account.id, account.stripe_subscription)
         await send_mail.later(db, "refused", about=str(account.id), to=account.email)

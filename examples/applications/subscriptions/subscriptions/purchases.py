@@ -36,7 +36,7 @@ async def buy_credits(
     db: Database,
     idempotency_key: Annotated[str, Header(max_length=200)],
 ) -> dict:
-    if account.state != "ready":
+    if account.state != "ready" or account.stripe_customer is None:
         raise HTTPException(403, "The account has no workspace.")
     try:
         payment = await stripe_client.v1.payment_intents.create_async(
@@ -45,7 +45,7 @@ async def buy_credits(
                 "currency": "usd",
                 "customer": account.stripe_customer,
                 "payment_method": order.payment_method,
-                "payment_method_types": ["card"],
+                "allowed_payment_method_types": ["card"],
                 "confirm": True,
                 "error_on_requires_action": True,
             },

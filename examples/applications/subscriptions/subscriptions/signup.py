@@ -84,8 +84,8 @@ async def create_customer(api: ApiClient, account: int, email: str, payment_meth
 async def customer_created(result: Result, db: AsyncSession) -> None:
     account = await db.get_one(Account, result.arguments["account"])
     if result.succeeded:
-        account.stripe_customer = result.value["id"]
-        await subscribe.later(db, account.id, account.stripe_customer, settings.STRIPE_PRICE)
+        account.stripe_customer = customer = result.value["id"]
+        await subscribe.later(db, account.id, customer, settings.STRIPE_PRICE)
     else:
         account.state = "declined"  # nothing was charged, even if the outcome is unknown
 
