@@ -15,7 +15,8 @@ from benchmarks.compare import APPLICATIONS, lines_of
 from tests.support.pages import find_block, python_blocks
 
 ROOT = Path(__file__).parents[2]
-PAGES = [*ROOT.glob("*.md"), *(ROOT / "docs").rglob("*.md")]
+INDEXES = [ROOT / "examples/README.md", ROOT / "tests/README.md"]
+PAGES = [*ROOT.glob("*.md"), *INDEXES, *(ROOT / "docs").rglob("*.md")]
 PLACES = [ROOT, ROOT / "src", ROOT / "src/landed"]
 
 
