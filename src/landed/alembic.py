@@ -25,7 +25,7 @@ __all__ = ["include_name", "upgrade"]
 
 _LANDED_TABLES: Final = frozenset(
     table.name
-    for metadata in (tables.metadata, key_metadata, migrations.applied.metadata)
+    for metadata in (tables.metadata, key_metadata, migrations.applied_versions.metadata)
     for table in metadata.tables.values()
 )
 
@@ -51,9 +51,9 @@ def upgrade(
     from alembic import op  # noqa: PLC0415  # an optional dependency
 
     dialect = op.get_context().dialect.name
-    statements = scripts.changes(dialect, tables, version)
+    statements = scripts.read_changes(dialect, tables, version)
     if role is not None:
-        statements += scripts.grants(dialect, tables, version, role)
+        statements += scripts.read_grants(dialect, tables, version, role)
     for statement in statements:
         op.execute(text(statement.replace(":", "\\:")))  # a colon would start a parameter
 
@@ -98,7 +98,8 @@ def _discard_operations(context: Any, operations: Any, *_: object) -> None:
     """Remove the operations on Landed's tables, since this runs only after they were compared."""
 
     def is_kept(operation: Any) -> bool:
-        name, schema = getattr(operation, "table_name", None), getattr(operation, "schema", None)
+        name = getattr(operation, "table_name", None)
+        schema = getattr(operation, "schema", None)
         is_declared = name in context.table_key_to_table
         return not name or is_declared or include_name(name, "table", {"schema_name": schema})
 

@@ -164,7 +164,7 @@ async def test_crash_recovery_rechecks_that_an_attempt_is_overdue_before_abandon
     async with workers.acme(app_db, send=workers.forever) as acme:
         effect_id = acme.ask("k1")
         app_db.call(worker_lives.begun, effect_id, acme.contract)
-        monkeypatch.setattr(ending, "overdue", lambda *_args, **_more: [effect_id])
+        monkeypatch.setattr(ending, "find_overdue", lambda *_args, **_more: [effect_id])
         assert await acme.rescuer.run_once() == 0
         assert acme.see(effect_id).state is EffectState.SENDING
 
@@ -188,7 +188,7 @@ async def test_outcomes_are_stored_one_by_one_after_their_batch_commit_fails(
     async def transact(worker_context, work, **options):
         if not options.get("by_key"):
             return await real(worker_context, work, **options)
-        if "Attempts._write.<locals>" in work.__qualname__:
+        if "AttemptRunner._store_group.<locals>" in work.__qualname__:
             if is_kept:
                 await real(worker_context, work)
             raise StorageError("the connection broke", is_outcome_known=False)
@@ -217,7 +217,7 @@ class Away:
         async def transact(worker_context, work, **options):
             if not options.get("by_key"):
                 return await real(worker_context, work, **options)
-            is_end = "Attempts._write" in work.__qualname__
+            is_end = "AttemptRunner._store_" in work.__qualname__
             if is_end and (tries is None or self.tries < tries):
                 self.tries += 1
                 lost = OperationalError("COMMIT", {}, ConnectionRefusedError())
@@ -225,7 +225,7 @@ class Away:
             return await real(worker_context, work)
 
         monkeypatch.setattr(Database, "transact", transact)
-        monkeypatch.setattr(attempt_runner, "_END_PAUSE_S", 0.0)
+        monkeypatch.setattr(attempt_runner, "_STORE_PAUSE_S", 0.0)
 
 
 async def test_a_success_confirms_an_effect_even_if_its_attempt_was_abandoned_and_the_batch_write_failed(
@@ -239,7 +239,7 @@ async def test_a_success_confirms_an_effect_even_if_its_attempt_was_abandoned_an
     async def fails(*_):
         raise StorageError("the connection broke", is_outcome_known=False)
 
-    monkeypatch.setattr(attempt_runner.Attempts, "_write", fails)
+    monkeypatch.setattr(attempt_runner.AttemptRunner, "_store_group", fails)
     async with workers.acme(app_db, send=send, contract=worker_lives.NOTHING) as acme:
         ids = acme.enqueue_many("ab")
         made = await acme.executor.take(2)

@@ -27,7 +27,7 @@ from landed.worker.definitions.registry import Registry
 from landed.worker.dispatch.context import WorkerContext, WorkerSettings
 from landed.worker.dispatch.loops import (
     report_failure,
-    shielded,
+    run_shielded,
 )
 from tests.support import forked
 from tests.support import manual_worker as workers
@@ -49,7 +49,7 @@ async def test_a_coroutine_shielded_from_cancellation_finishes_before_cancelled_
         await let_go.wait()
         finished.append(True)
 
-    task = asyncio.ensure_future(shielded(work()))
+    task = asyncio.ensure_future(run_shielded(work()))
     await started.wait()
     task.cancel()
     await asyncio.sleep(0)
@@ -113,7 +113,7 @@ def test_the_circuit_breaker_probes_an_api_less_often_if_each_failed_probe_needs
     clock, probes = workers.Turned(), 0
     hosts = flow_of(clock)
     for _ in range(3600):
-        if hosts.take_some(1):
+        if hosts.reserve_up_to(1):
             probes += 1
             hosts.record_outcome(Ambiguous(), is_costly=is_costly)
         assert (hosts.paused_for_s() or 0) <= 600

@@ -1,4 +1,7 @@
-"""Commands, reads and erasure on an open log. ``SafeLoop`` performs every write of a command.
+"""Commands, reads and erasure on an open log.
+
+A command comes from ``Store.execute`` (store.py) to ``CommandExecutor.execute``. That passes it to
+``SafeLoop.execute`` (log/commands/loop.py), which performs every write of a command.
 
 A command has one more target than its caller names: its *receipt*, an aggregate whose id is derived
 from the idempotency key. The receipt is the specification's index of requests, made permanent and
@@ -36,22 +39,40 @@ from landed.aggregates.model import (
     INTERNAL,
     RECEIPT,
     UNCHANGED,
-    Address,
     Aggregate,
+    AggregateAddress,
     Loaded,
     Names,
     Ref,
     Target,
     parse_ids,
 )
-from landed.aggregates.states import TIMEOUT_S, Folded, Folder, Receipt, States
+from landed.aggregates.states import TIMEOUT_S, FoldedState, Folder, Receipt, States
 from landed.aggregates.values import Event
 from landed.log import model
 from landed.log.client.base import Log, for_decisions
-from landed.log.commands import models as loop
 from landed.log.commands.locks import AggregateLocks
 from landed.log.commands.loop import SafeLoop
-from landed.log.commands.transitions import StepResult, after_read
+from landed.log.commands.models import (
+    Accept,
+    Applied,
+    Command,
+    CommandOutcome,
+    CommandRejected,
+    Decision,
+    Done,
+    Fault,
+    FaultKind,
+    KeyReused,
+    NewEvent,
+    Reject,
+    ResponseSource,
+    RetryPolicy,
+    ServiceIdentity,
+    StateAt,
+    Unavailable,
+)
+from landed.log.commands.transitions import StepResult, classify_read_error
 from landed.log.errors import AggregateClosedError, AggregateMissingError, UndecodableEventError
 from landed.log.ids import AggregateKey
 from landed.log.projections.base import Advance
@@ -61,30 +82,31 @@ U = TypeVar("U")
 
 AGGREGATES_MAX: Final = 2_000
 """The number of aggregates in one command."""
-_POLICY: Final = loop.RetryPolicy(attempts_max=100, backoff_first_s=0.005, backoff_max_s=0.25)
+_POLICY: Final = RetryPolicy(attempts_max=100, backoff_first_s=0.005, backoff_max_s=0.25)
 """Short delays and many attempts, because processes that share an aggregate conflict often."""
 _CHOICES_MAX: Final = 20
 """How often the related aggregates of one command may change before it gives up."""
 _READS_MAX: Final = 64
 """The number of concurrent reads of one call."""
-_BEFORE, _AFTER = 0, 1
+_BEFORE = 0
+_AFTER = 1
 """Indexes into the versions of a receipt."""
 _LOG: Final = logging.getLogger("landed")
 _NEVER_WRITTEN: Final = UUID(int=0)
-_NO_CHANGE: Final = (loop.NewEvent(UNCHANGED, b""),)
+_NO_CHANGE: Final = (NewEvent(UNCHANGED, b""),)
 
 AnyTarget = Target[Any, Any, Any, Any]
-Group = dict[Any, Address]
+Group = dict[Any, AggregateAddress]
 """The aggregates of one target, by their ids as the application gave them."""
 
 
-def shape(target: AnyTarget, values: dict[Any, Any]) -> Any:
+def shape_like(target: AnyTarget, values: dict[Any, Any]) -> Any:
     """Return the one value of a single aggregate, and otherwise the values by id."""
     return next(iter(values.values())) if isinstance(target, Ref) else values
 
 
 @dataclass(slots=True)
-class Call:
+class CommandCall:
     """One call of ``Store.execute``. Its methods are pure."""
 
     names: Names
@@ -99,7 +121,7 @@ class Call:
     request_id: UUID
     fingerprint: bytes
 
-    def choose(self, states: Mapping[AggregateKey, Folded]) -> Sequence[Group]:
+    def choose(self, states: Mapping[AggregateKey, FoldedState]) -> Sequence[Group]:
         """Return the aggregates of each target, given the states of the named ones.
 
         Raises:
@@ -107,51 +129,58 @@ class Call:
         """
         groups = self.named
         if any(target._choose for target in self.targets):
-            first = self._take(self.targets[0], self.named[0], states)
+            first = self._states_for(self.targets[0], self.named[0], states)
             groups = [
                 group if target._choose is None else self._locate(target, target._choose(first))
                 for target, group in zip(self.targets, self.named, strict=True)
             ]
-        check_count(count := sum(map(len, groups)))
+        count = sum(map(len, groups))
+        check_count(count)
         if count > 1 and len(keys_of(groups)) < count:
             detail = "The request names the same aggregate twice."
             raise Rejected("duplicate_aggregate", detail, status=422)
         return groups
 
     def run(
-        self, groups: Sequence[Group], states: Mapping[AggregateKey, Folded]
-    ) -> dict[AggregateKey, tuple[loop.NewEvent, ...]]:
+        self, groups: Sequence[Group], states: Mapping[AggregateKey, FoldedState]
+    ) -> dict[AggregateKey, tuple[NewEvent, ...]]:
         """Call the command, and return the encoded events of each aggregate that it changes."""
-        given = [self._take(*each, states) for each in zip(self.targets, groups, strict=True)]
+        parameters = [
+            self._states_for(target, group, states)
+            for target, group in zip(self.targets, groups, strict=True)
+        ]
         # A copy, because a run that changes an argument must not affect the next run.
-        returned = self.command(*given, *deepcopy(self.arguments))
-        if inspect.iscoroutine(returned):
-            returned.close()
+        command_result = self.command(*parameters, *deepcopy(self.arguments))
+        if inspect.iscoroutine(command_result):
+            command_result.close()
             raise TypeError("A command is a `def` without I/O. Do that before the call of execute.")
-        if self.is_tuple and not (isinstance(returned, tuple) and len(returned) == len(groups)):
+        if self.is_tuple and not (
+            isinstance(command_result, tuple) and len(command_result) == len(groups)
+        ):
             raise TypeError(
                 f"The command got {len(groups)} states, so it must return a tuple with the events of "
                 "each, such as `return [Debited(cents)], [Credited(cents)]`."
             )
-        return {
-            address.key: tuple(self._encode(address, events))
-            for each in zip(
-                self.targets, groups, returned if self.is_tuple else [returned], strict=True
-            )
-            for address, events in _pair(*each)
-        }
+        target_results = command_result if self.is_tuple else [command_result]
+        encoded = {}
+        for target, group, target_result in zip(self.targets, groups, target_results, strict=True):
+            for address, events in _pair_events(target, group, target_result):
+                encoded[address.key] = tuple(self._encode(address, events))
+        return encoded
 
     def _locate(self, target: AnyTarget, ids: Iterable[Any]) -> Group:
         return locate(self.names, target._aggregate, parse_ids(ids), self.tenant)
 
-    def _take(self, target: AnyTarget, group: Group, states: Mapping[AggregateKey, Folded]) -> Any:
+    def _states_for(
+        self, target: AnyTarget, group: Group, states: Mapping[AggregateKey, FoldedState]
+    ) -> Any:
         for address in group.values():
             if states[address.key].is_erased:
-                raise erased()
+                raise build_erased_error()
             target._check(states[address.key].version)
-        return shape(target, {id: states[address.key].state for id, address in group.items()})
+        return shape_like(target, {id: states[address.key].state for id, address in group.items()})
 
-    def _encode(self, address: Address, events: Any) -> Iterator[loop.NewEvent]:
+    def _encode(self, address: AggregateAddress, events: Any) -> Iterator[NewEvent]:
         if isinstance(events, Event | Mapping) or not isinstance(events, Iterable):
             raise TypeError(
                 f"A command must return a list of events for the {address.aggregate.name}, not "
@@ -159,15 +188,17 @@ class Call:
             )
         for event in events:
             stored = address.aggregate._encode(event, address.id, address.tenant, self.caller)
-            yield loop.NewEvent(EVENT, stored)
+            yield NewEvent(EVENT, stored)
 
 
-def _pair(target: AnyTarget, group: Group, returned: Any) -> Iterator[tuple[Address, Any]]:
+def _pair_events(
+    target: AnyTarget, group: Group, command_result: Any
+) -> Iterator[tuple[AggregateAddress, Any]]:
     """Pair the aggregates of one target with what the command has returned for each."""
     if isinstance(target, Ref):
-        yield shape(target, group), returned
-    elif isinstance(returned, Mapping) and returned.keys() <= group.keys():
-        yield from ((group[id], events) for id, events in returned.items())
+        yield shape_like(target, group), command_result
+    elif isinstance(command_result, Mapping) and command_result.keys() <= group.keys():
+        yield from ((group[id], events) for id, events in command_result.items())
     else:
         raise TypeError(
             f"For several {target._aggregate.name} aggregates, a command must return a mapping such "
@@ -180,7 +211,10 @@ def locate(
 ) -> Group:
     """Return the addresses for the result of ``parse_ids``."""
     check_count(len(ids))
-    return {given: Address.of(names, aggregate, id, tenant) for given, id in ids.items()}
+    return {
+        original_id: AggregateAddress.of(names, aggregate, id, tenant)
+        for original_id, id in ids.items()
+    }
 
 
 def check_count(count: int) -> None:
@@ -195,14 +229,14 @@ def keys_of(groups: Sequence[Group]) -> list[AggregateKey]:
     return list(dict.fromkeys(address.key for group in groups for address in group.values()))
 
 
-def erased() -> Rejected:
+def build_erased_error() -> Rejected:
     """Build the error for the use of an erased aggregate."""
     return Rejected(
         "erased", "The aggregate was erased, and its id cannot be used again.", status=410
     )
 
 
-def unavailable(reason: str, kind: type[Problem] = Problem) -> Problem:
+def build_unavailable_error(reason: str, kind: type[Problem] = Problem) -> Problem:
     """Build the error for a log that is busy or unreachable. ``reason`` is logged, and not sent."""
     _LOG.warning("The event log is unavailable: %s", reason)
     advice = "Retry with the same idempotency key." if kind is KeyProblem else "Retry the request."
@@ -213,60 +247,64 @@ def unavailable(reason: str, kind: type[Problem] = Problem) -> Problem:
 
 
 @contextmanager
-def reading() -> Iterator[None]:
+def translating_log_errors() -> Iterator[None]:
     """Convert the log's errors in the block to those of the public API."""
     try:
         yield
     except AggregateMissingError:
-        raise erased() from None
+        raise build_erased_error() from None
     except Problem:
         raise
     except LandedError as error:
-        if after_read(error) is StepResult.READ_FAILED:
-            raise unavailable(str(error)) from error
+        if classify_read_error(error) is StepResult.READ_FAILED:
+            raise build_unavailable_error(str(error)) from error
         raise
 
 
 class _Decider:
-    """The ``decide`` function of a call for one list of aggregates, and what its last run found."""
+    """The ``decide`` function of a call for one list of aggregates.
 
-    def __init__(self, call: Call, keys: Sequence[AggregateKey], cache: States) -> None:
+    It retains the aggregates that its last run chose, and the rejection that it raised.
+    """
+
+    def __init__(self, call: CommandCall, keys: Sequence[AggregateKey], cache: States) -> None:
         self.keys = keys
         self.groups: Sequence[Group] = ()
         self.rejection: Rejected | None = None
         self._call = call
         self._cache = cache
 
-    def __call__(self, folded: tuple[Folded, ...]) -> loop.Decision:
+    def __call__(self, folded: tuple[FoldedState, ...]) -> Decision:
         states = dict(zip(self.keys, folded[1:], strict=True))
-        self.rejection, events = None, {}
+        self.rejection = None
+        events = {}
         try:
             self.groups = self._call.choose(states)
             if set(keys_of(self.groups)) != states.keys():
-                return loop.Reject("other_aggregates")
+                return Reject("other_aggregates")
             events = self._call.run(self.groups, states)
         except Rejected as rejection:
             self.rejection = rejection
             if rejection.retryable or not is_final(rejection.status):
-                return loop.Reject(rejection.code)
+                return Reject(rejection.code)
         versions = {
-            key.id: (one.version, one.version + len(events.get(key, ())))
-            for key, one in states.items()
+            key.id: (state.version, state.version + len(events.get(key, ())))
+            for key, state in states.items()
         }
         unchanged = () if self._cache.epoch is not None else _NO_CHANGE
         receipt = _encode_receipt(self._call, versions, self.rejection)
-        return loop.Accept((receipt, *(events.get(key) or unchanged for key in self.keys)))
+        return Accept((receipt, *(events.get(key) or unchanged for key in self.keys)))
 
 
 def _encode_receipt(
-    call: Call, versions: dict[UUID, tuple[int, int]], rejection: Rejected | None
-) -> tuple[loop.NewEvent]:
+    call: CommandCall, versions: dict[UUID, tuple[int, int]], rejection: Rejected | None
+) -> tuple[NewEvent]:
     stored = None if rejection is None else (f"{rejection.code}", int(rejection.status))
     receipt = Receipt(call.fingerprint, versions, stored, subclass_name(rejection))
-    return (loop.NewEvent(RECEIPT, msgspec.msgpack.encode(receipt)),)
+    return (NewEvent(RECEIPT, msgspec.msgpack.encode(receipt)),)
 
 
-class Executor:
+class CommandExecutor:
     """The aggregates of one application on one open log. Use it from the log's event loop.
 
     Args:
@@ -286,7 +324,7 @@ class Executor:
         self._cache = States(self.log, names, self.folder)
         self._loop = SafeLoop(
             self.log,
-            identity=loop.ServiceIdentity(names.client_id),
+            identity=ServiceIdentity(names.client_id),
             domain=self.folder,
             projection=self._cache,
             policy=_POLICY,
@@ -294,34 +332,41 @@ class Executor:
 
     # --- Commands
 
-    async def execute(self, call: Call) -> Any:
+    async def execute(self, call: CommandCall) -> Any:
         """Decide a call at most once, and return or raise its decision. See ``Store.execute``."""
         keys = keys_of(call.named)
         for _ in range(_CHOICES_MAX):
             decider = _Decider(call, keys, self._cache)
             outcome = await self._write(call, keys, decider)
-            if isinstance(outcome, loop.Done) and outcome.source is loop.ResponseSource.FRESH:
+
+            # The common case: this call has committed the decision, which may be a rejection.
+            if isinstance(outcome, Done) and outcome.source is ResponseSource.FRESH:
                 if decider.rejection is not None:
                     raise decider.rejection
-                return _build_result(
-                    call, decider.groups, dict(zip(keys, outcome.results[1:], strict=True))
-                )
-            if isinstance(outcome, loop.Fault) and outcome.kind is loop.FaultKind.CLOSED:
-                # The log accepts no write that names a deleted aggregate, so the receipt goes alone.
-                outcome = await self._write(
-                    call, (), lambda _: loop.Accept((_encode_receipt(call, {}, erased()),))
-                )
-            if not isinstance(outcome, loop.CommandRejected):
-                return await self._repeat(call, await self._find_receipt(call, outcome))
+                states = dict(zip(keys, outcome.results[1:], strict=True))  # without the receipt
+                return _build_result(call, decider.groups, states)
+
+            if isinstance(outcome, Fault) and outcome.kind is FaultKind.CLOSED:
+                outcome = await self._write_erased_rejection(call)
+
+            # The key is already decided, or the write failed. In that case, there is no receipt.
+            if not isinstance(outcome, CommandRejected):
+                receipt = await self._find_receipt(call, outcome)
+                return await self._repeat_decision(call, receipt)
+
+            # Nothing was stored: the rejection is temporary, or related() chose other aggregates.
             if decider.rejection is not None:
                 raise decider.rejection
             keys = keys_of(decider.groups)
-        raise unavailable("The related aggregates keep changing.", KeyProblem)
+        raise build_unavailable_error("The related aggregates keep changing.", KeyProblem)
 
     def _write(
-        self, call: Call, keys: Sequence[AggregateKey], decide: Callable[[Any], loop.Decision]
-    ) -> Awaitable[loop.CommandOutcome[Folded, Folded]]:
-        command: loop.Command[Folded, Folded] = loop.Command(
+        self,
+        call: CommandCall,
+        keys: Sequence[AggregateKey],
+        decide: Callable[[Any], Decision],
+    ) -> Awaitable[CommandOutcome[FoldedState, FoldedState]]:
+        command: Command[FoldedState, FoldedState] = Command(
             event_id=call.request_id,
             fingerprint=call.fingerprint,
             targets=(self._receipt_key(call), *keys),
@@ -331,32 +376,44 @@ class Executor:
         )
         return self._loop.execute(command)
 
-    def _receipt_key(self, call: Call) -> AggregateKey:
+    def _write_erased_rejection(
+        self, call: CommandCall
+    ) -> Awaitable[CommandOutcome[FoldedState, FoldedState]]:
+        """Write only a receipt, because the log accepts no write that names a deleted aggregate."""
+
+        def decide(_states: object) -> Decision:
+            return Accept((_encode_receipt(call, {}, build_erased_error()),))
+
+        return self._write(call, (), decide)
+
+    def _receipt_key(self, call: CommandCall) -> AggregateKey:
         return AggregateKey(self._names.org, INTERNAL, call.request_id)
 
     async def _find_receipt(
-        self, call: Call, outcome: loop.CommandOutcome[Folded, Folded]
+        self, call: CommandCall, outcome: CommandOutcome[FoldedState, FoldedState]
     ) -> Receipt:
         """Return the receipt of a key that has been decided, or raise the reason why there is none."""
-        found: object = outcome
-        if outcome.applied is loop.Applied.APPLIED and not isinstance(outcome, loop.Done):
-            found = await self._loop.read_state(self._receipt_key(call))
-        match found:
-            case loop.Done((Folded(Receipt() as receipt), *_)) | loop.StateAt(
-                Folded(Receipt() as receipt)
+        receipt_source: object = outcome
+        if outcome.applied is Applied.APPLIED and not isinstance(outcome, Done):
+            receipt_source = await self._loop.read_state(self._receipt_key(call))
+        match receipt_source:
+            case Done((FoldedState(Receipt() as receipt), *_)) | StateAt(
+                FoldedState(Receipt() as receipt)
             ):
                 if receipt.fingerprint == call.fingerprint:
                     return receipt
-            case loop.Fault(applied=loop.Applied.NOT_APPLIED) if found is outcome:
-                _raise_fault(found)
-            case loop.KeyReused():
+            case Fault(applied=Applied.NOT_APPLIED) if receipt_source is outcome:
+                _raise_fault(receipt_source)
+            case KeyReused():
                 pass
             case _:
-                raise unavailable(getattr(found, "detail", type(found).__name__), KeyProblem)
+                raise build_unavailable_error(
+                    getattr(receipt_source, "detail", type(receipt_source).__name__), KeyProblem
+                )
         detail = "This idempotency key was already used for a different request."
         raise KeyProblem("idempotency_key_reused", detail, status=422)
 
-    async def _repeat(self, call: Call, receipt: Receipt) -> Any:
+    async def _repeat_decision(self, call: CommandCall, receipt: Receipt) -> Any:
         """Return or raise a decision that is already committed."""
         if receipt.rejection is not None:
             raise await self._rebuild_rejection(call, receipt, *receipt.rejection)
@@ -374,7 +431,7 @@ class Executor:
             raise KeyProblem("result_unavailable", detail, status=500) from error
 
     async def _rebuild_rejection(
-        self, call: Call, receipt: Receipt, code: str, status: int
+        self, call: CommandCall, receipt: Receipt, code: str, status: int
     ) -> Rejected:
         """Return a stored rejection with its details, which may be personal and are not stored.
 
@@ -386,19 +443,21 @@ class Executor:
             call.run(groups, await self._read_at(keys_of(groups), receipt, _BEFORE))
         except Exception as error:  # noqa: BLE001  # the application's code may have changed in any way
             _raise_if_transient(error)
-            if isinstance(error, Rejected) and (error.code, error.status, error.retryable) == (
-                code,
-                status,
-                False,
+            if (
+                isinstance(error, Rejected)
+                and error.code == code
+                and error.status == status
+                and not error.retryable
             ):
                 return error
-        is_erased = (code, status) == (erased().code, erased().status)
-        plain = erased() if is_erased else Rejected(code, status=status)
-        return as_subclass(plain, receipt.rejection_subclass, {})
+        rejection = build_erased_error()
+        if (code, status) != (rejection.code, rejection.status):
+            rejection = Rejected(code, status=status)
+        return as_subclass(rejection, receipt.rejection_subclass, {})
 
     async def _read_at(
         self, keys: Sequence[AggregateKey], receipt: Receipt, when: int
-    ) -> dict[AggregateKey, Folded]:
+    ) -> dict[AggregateKey, FoldedState]:
         """Return the states as they were before or after a decision."""
         if any(key.id not in receipt.versions for key in keys):
             raise ConfigurationError(
@@ -406,19 +465,20 @@ class Executor:
                 "use store.new_id(key). To choose aggregates from a state, use related()."
             )
 
-        async def read(key: AggregateKey) -> Folded:
+        async def read(key: AggregateKey) -> FoldedState:
             version = receipt.versions[key.id][when]
-            if (
-                found := await self._rewind(key, await self._read(key), version)
-            ).version != version:
-                raise unavailable(f"Version {version} of {key} is not readable yet.")
-            return found
+            latest = await self._read(key)
+            state = await self._rewind(key, latest, version)
+            if state.version != version:
+                raise build_unavailable_error(f"Version {version} of {key} is not readable yet.")
+            return state
 
         return dict(zip(keys, await _map_concurrently(read, keys), strict=True))
 
-    async def append(self, write: model.Write, state: Folded) -> None:
+    async def append(self, write: model.Write, state: FoldedState) -> None:
         """Commit a write that no command has decided, and cache ``state`` for its first aggregate."""
-        part, epoch = write.parts[0], self._cache.epoch
+        part = write.parts[0]
+        epoch = self._cache.epoch
         (view,) = await self._cache.load((part.key,), None, self.folder)
         await self.log.write(write, timeout_s=TIMEOUT_S)
         if view.version == part.expected_version and self._cache.epoch == epoch:
@@ -430,9 +490,10 @@ class Executor:
     async def load(self, target: AnyTarget, group: Group) -> Any:
         """Return the states of a target's aggregates. See ``Store.load``."""
 
-        async def load_one(address: Address) -> Loaded[Any]:
+        async def load_one(address: AggregateAddress) -> Loaded[Any]:
             folded = await self._read(address.key)
-            if isinstance(version := target._expected, int):
+            version = target._expected
+            if isinstance(version, int):
                 if not 0 <= version <= folded.version:
                     detail = f"The {address.aggregate.name} has no version {version}."
                     raise Rejected("not_found", detail, status=404)
@@ -440,41 +501,41 @@ class Executor:
             target._check(folded.version)
             return Loaded(address.id, folded.version, folded.state)
 
-        found = await _map_concurrently(load_one, list(group.values()))
-        return shape(target, dict(zip(group, found, strict=True)))
+        loaded = await _map_concurrently(load_one, list(group.values()))
+        return shape_like(target, dict(zip(group, loaded, strict=True)))
 
-    async def read_latest(self, key: AggregateKey) -> loop.StateAt[Folded]:
+    async def read_latest(self, key: AggregateKey) -> StateAt[FoldedState]:
         """Return an aggregate's current state, with the version that the log expects in a write.
 
         Raises:
             Problem: The aggregate was erased, or the log is unavailable.
         """
-        found = await self._loop.read_state(key)
-        if isinstance(found, loop.Unavailable):
-            raise unavailable(found.detail)
-        if isinstance(found, loop.Fault):
-            _raise_fault(found)
-        if found.state.is_erased:
-            raise erased()
-        return found
+        latest = await self._loop.read_state(key)
+        if isinstance(latest, Unavailable):
+            raise build_unavailable_error(latest.detail)
+        if isinstance(latest, Fault):
+            _raise_fault(latest)
+        if latest.state.is_erased:
+            raise build_erased_error()
+        return latest
 
-    async def _read(self, key: AggregateKey) -> Folded:
+    async def _read(self, key: AggregateKey) -> FoldedState:
         return (await self.read_latest(key)).state
 
-    async def _rewind(self, key: AggregateKey, latest: Folded, version: int) -> Folded:
+    async def _rewind(self, key: AggregateKey, latest: FoldedState, version: int) -> FoldedState:
         if latest.version <= version:
             return latest
-        with reading():
+        with translating_log_errors():
             return await self._cache.replay(key, version)
 
     async def read_history(self, key: AggregateKey) -> list[model.Batch]:
         """Return all writes to an aggregate. Raise ``Rejected`` if they have been deleted."""
-        with reading():
+        with translating_log_errors():
             with suppress(AggregateMissingError):
                 return [batch async for batch in self._cache.read_batches(key)]
             details = await self._find_details(key)
         if details is not None and details.is_deleted:
-            raise erased()
+            raise build_erased_error()
         return []
 
     async def _find_details(self, key: AggregateKey) -> model.Details | None:
@@ -496,7 +557,7 @@ class Executor:
         await self._delete(AggregateKey(self._names.org, INTERNAL, _NEVER_WRITTEN))
         event = model.Event.new(ERASING, b"", client_seq=0, event_id=None)
         write = model.Write(self._names.client_id, (model.Part(key, (event,), None, True, False),))
-        with reading(), suppress(AggregateClosedError, AggregateMissingError):
+        with translating_log_errors(), suppress(AggregateClosedError, AggregateMissingError):
             await self.log.write(write, timeout_s=TIMEOUT_S)
             return True
         return False
@@ -505,23 +566,23 @@ class Executor:
         """Delete a closed aggregate and its snapshots. Return whether they have left the storage."""
         await self._delete(self._names.snapshots_of(key))
         await self._delete(key)
-        with reading():
+        with translating_log_errors():
             return await self.log.reclaim()
 
     async def _delete(self, key: AggregateKey) -> None:
         part = model.DeletePart(key, None, allow_recreate=False, allow_continuation=False)
-        with reading(), suppress(AggregateMissingError):
+        with translating_log_errors(), suppress(AggregateMissingError):
             await self.log.delete(model.Delete(self._names.client_id, (part,)), timeout_s=TIMEOUT_S)
 
 
 def _build_result(
-    call: Call, groups: Sequence[Group], states: Mapping[AggregateKey, Folded]
+    call: CommandCall, groups: Sequence[Group], states: Mapping[AggregateKey, FoldedState]
 ) -> Any:
-    def load(address: Address) -> Loaded[Any]:
+    def load(address: AggregateAddress) -> Loaded[Any]:
         return Loaded(address.id, states[address.key].version, states[address.key].state)
 
     results = [
-        shape(target, {id: load(address) for id, address in group.items()})
+        shape_like(target, {id: load(address) for id, address in group.items()})
         for target, group in zip(call.targets, groups, strict=True)
     ]
     return tuple(results) if call.is_tuple else results[0]
@@ -529,13 +590,13 @@ def _build_result(
 
 def _raise_if_transient(error: Exception) -> None:
     if type(error) is Problem and error.retryable:
-        raise unavailable(str(error), KeyProblem) from error
+        raise build_unavailable_error(str(error), KeyProblem) from error
 
 
-def _raise_fault(fault: loop.Fault) -> NoReturn:
-    if fault.kind is loop.FaultKind.CLOSED:
-        raise erased()
-    if fault.kind is loop.FaultKind.UNDECODABLE:
+def _raise_fault(fault: Fault) -> NoReturn:
+    if fault.kind is FaultKind.CLOSED:
+        raise build_erased_error()
+    if fault.kind is FaultKind.UNDECODABLE:
         raise UndecodableEventError(fault.detail.partition(": ")[2])  # without the log's key
     raise StorageError(fault.detail)
 
@@ -543,7 +604,7 @@ def _raise_fault(fault: loop.Fault) -> NoReturn:
 async def _map_concurrently(read: Callable[[T], Awaitable[U]], items: Sequence[T]) -> list[U]:
     if len(items) == 1:  # without the cost of a task
         return [await read(items[0])]
-    found: list[U] = []
-    for at in range(0, len(items), _READS_MAX):
-        found += await asyncio.gather(*map(read, items[at : at + _READS_MAX]))
-    return found
+    results: list[U] = []
+    for start in range(0, len(items), _READS_MAX):
+        results += await asyncio.gather(*map(read, items[start : start + _READS_MAX]))
+    return results

@@ -14,7 +14,7 @@ from itertools import chain, groupby, repeat
 from typing import Any, Final, NamedTuple
 from uuid import UUID
 
-from msgspec.structs import replace as replace_state
+import msgspec
 from sqlalchemy.exc import SQLAlchemyError
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
@@ -34,14 +34,14 @@ from landed.log.errors import UndecodableEventError
 from landed.log.model import Batch, FeedEntry, FeedKind, FeedPage, FeedRead
 from landed.worker.definitions.attempt_scope import HandlerError
 from landed.worker.definitions.registry import Handler
-from landed.worker.definitions.signatures import FunctionSpec, Limits
+from landed.worker.definitions.signatures import FunctionLimits, FunctionSpec
 from landed.worker.definitions.tenants import ActivationError
-from landed.worker.dispatch.stalls import excused
+from landed.worker.dispatch.stalls import excluding_from_round
 from landed.worker.execution.atomic_caller import CallTransaction, HandlerCaller, Invocation
-from landed.worker.execution.failures import Call, FailureLogEntry, describe_failure
+from landed.worker.execution.failures import FailureLogEntry, HandlerCall, describe_failure
 from landed.worker.runtime import Runtime
 from landed.worker.store import projection_cursors
-from landed.worker.store.projection_cursors import Applied, Cursor, State
+from landed.worker.store.projection_cursors import AppliedVersion, ProjectionCursor, ProjectionState
 from landed.worker.transaction.sessions import Cause, check_finished, running_projection
 
 PAGE: Final = 500
@@ -58,34 +58,37 @@ _PAUSE_MAX_MS: Final = 30_000.0
 
 
 @dataclass
-class Definition:
+class ProjectionDefinition:
     """The functions of a projection in this release."""
 
     name: str
     names: Names
     version: int
     reset: FunctionSpec
-    limits: Limits
+    limits: FunctionLimits
     aggregates: dict[UUID, Aggregate[Any, Any] | None] = field(default_factory=dict)
     """By type id. None if the function takes feed entries."""
     functions: dict[str, list[FunctionSpec]] = field(default_factory=dict)
     """By event type, such as ``card.redeemed``, or by type id."""
     handled: dict[str, str] = field(default_factory=dict)
-    """See ``State.handled``."""
+    """See ``ProjectionState.handled``."""
 
     def add(self, source: Aggregate[Any, Any] | UUID, event: str, function: FunctionSpec) -> None:
         """Register a function. Several functions for one event run in the order of registration."""
         if isinstance(source, UUID):
-            type_id, event_type, self.aggregates[source] = source, str(source), None
+            type_id = source
+            event_type = str(source)
+            self.aggregates[type_id] = None
         else:
-            type_id, event_type = self.names.type_of(source.name), f"{source.name}.{event}"
+            type_id = self.names.type_of(source.name)
+            event_type = f"{source.name}.{event}"
             self.aggregates[type_id] = source
         self.handled[event_type] = str(type_id)
-        known = self.functions.setdefault(event_type, [])
-        if not any(one.function is function.function for one in known):
-            known.append(function)
+        functions = self.functions.setdefault(event_type, [])
+        if not any(other.function is function.function for other in functions):
+            functions.append(function)
 
-    def is_recorded_in(self, state: State) -> bool:
+    def is_recorded_in(self, state: ProjectionState) -> bool:
         """Return whether other releases know all event types of this one."""
         return self.handled.keys() <= state.handled.keys()
 
@@ -108,7 +111,7 @@ class _StopError(Exception):
         self.since_us = since_us
 
 
-class _Call(NamedTuple):
+class _FunctionCall(NamedTuple):
     function: FunctionSpec
     arguments: Iterator[object]
     """One for each attempt, because a function may change its event's ``object``."""
@@ -122,8 +125,8 @@ class _Write:
     at_us: int | None = None
     tenant: str | None = None
     about: str = ""
-    calls: list[_Call] = field(default_factory=list)
-    versions: dict[bytes, Applied | None] = field(default_factory=dict)
+    calls: list[_FunctionCall] = field(default_factory=list)
+    versions: dict[bytes, AppliedVersion | None] = field(default_factory=dict)
     skipped: set[str] = field(default_factory=set)
     anchor: tuple[int, str] | None = None
     events: int = 0
@@ -131,11 +134,13 @@ class _Write:
 
 def _request_of(entry: FeedEntry) -> object:
     """Return a value that is equal for the entries of one command."""
-    return (entry.batch and entry.batch.events[0].event_id) or entry.position
+    if entry.batch is not None and entry.batch.events[0].event_id is not None:
+        return entry.batch.events[0].event_id
+    return entry.position
 
 
-def _identify(entry: FeedEntry) -> tuple[int, str]:
-    time = entry.batch and entry.batch.server_ms
+def _identify_entry(entry: FeedEntry) -> tuple[int, str]:
+    time = None if entry.batch is None else entry.batch.server_ms
     return entry.position, f"{entry.key.packed.hex()}/{entry.kind.value}/{entry.version}@{time}"
 
 
@@ -144,9 +149,9 @@ class _Planner:
 
     def __init__(
         self,
-        definition: Definition,
-        state: State,
-        applied: dict[bytes, Applied],
+        definition: ProjectionDefinition,
+        state: ProjectionState,
+        applied: dict[bytes, AppliedVersion],
         *,
         has_tenants: bool,
     ) -> None:
@@ -167,33 +172,39 @@ class _Planner:
                 if is_other_tenant or entry.key.packed in write.versions:
                     yield write
                     write = _Write()
-                write = _merge([write, part])
+                write = _merge_writes([write, part])
             yield write
 
     def _plan_entry(self, entry: FeedEntry) -> _Write:
-        write = _Write(entry.position, entry.batch and entry.batch.server_ms * 1000)
-        type_id, definition = entry.key.type, self._definition
+        at_us = None if entry.batch is None else entry.batch.server_ms * 1000
+        write = _Write(entry.position, at_us)
+        type_id = entry.key.type
+        definition = self._definition
         if type_id not in definition.aggregates:
             if type_id != INTERNAL:
-                self._functions(write, str(type_id))
+                self._find_functions(write, str(type_id))
             return write
-        write.anchor, aggregate = _identify(entry), definition.aggregates[type_id]
+        write.anchor = _identify_entry(entry)
+        aggregate = definition.aggregates[type_id]
         if aggregate is None:
-            write.about, write.events = str(entry.key), 1
+            write.about = str(entry.key)
+            write.events = 1
             write.calls = [
-                _Call(one, repeat(entry)) for one in self._functions(write, str(type_id))
+                _FunctionCall(function, repeat(entry))
+                for function in self._find_functions(write, str(type_id))
             ]
         elif entry.batch is not None:
             try:
                 self._plan_events(write, entry, entry.batch, aggregate)
-            except UndecodableEventError as e:  # a newer release may be able to decode it
-                raise _StopError(str(e), may_pass=True, since_us=write.at_us) from e
+            except UndecodableEventError as error:  # a newer release may be able to decode it
+                raise _StopError(str(error), may_pass=True, since_us=write.at_us) from error
         elif entry.kind is FeedKind.DELETED and entry.key.packed in self._applied:
-            _, id, write.tenant = self._applied.pop(entry.key.packed)
+            _, id, tenant = self._applied.pop(entry.key.packed)
+            write.tenant = tenant
             write.about = f"the erasure of a {aggregate.name}"
             write.versions[entry.key.packed] = None
-            functions = self._functions(write, f"{aggregate.name}.{ERASED}")
-            write.calls = [_Call(one, repeat(id)) for one in functions]
+            functions = self._find_functions(write, f"{aggregate.name}.{ERASED}")
+            write.calls = [_FunctionCall(function, repeat(id)) for function in functions]
             write.events = int(bool(functions))
             if self._has_tenants:
                 write.versions |= projection_cursors.remember_tenant(write.tenant)
@@ -202,31 +213,38 @@ class _Planner:
     def _plan_events(
         self, write: _Write, entry: FeedEntry, batch: Batch, aggregate: Aggregate[Any, Any]
     ) -> None:
-        known = self._applied.get(entry.key.packed)
+        last_applied = self._applied.get(entry.key.packed)
         for event in read_events(self._definition.names, aggregate.name, entry.key, batch):
-            stored, version = event.stored.event, event.stored.version
-            if version != (applied := known.version if known else 0) + 1:
+            stored = event.stored.event
+            version = event.stored.version
+            applied = last_applied.version if last_applied else 0
+            if version != applied + 1:
                 raise _StopError(
                     f"The log has version {version} of {event.subject} after version {applied}, so it "
                     f"has lost events or was trimmed. {_rebuild_hint(self._definition)}",
                     since_us=write.at_us,
                 )
-            known, write.tenant = Applied(version, stored.id, stored.tenant), stored.tenant
-            functions = self._functions(write, event.event_type)
-            write.events += bool(functions)
-            for one in functions:
+            last_applied = AppliedVersion(version, stored.id, stored.tenant)
+            write.tenant = stored.tenant
+            functions = self._find_functions(write, event.event_type)
+            if functions:
+                write.events += 1
+            for function in functions:
                 write.about = f"{event.event_type} of {event.subject}, version {version}"
                 decode = partial(event.decode, aggregate)
-                write.calls.append(_Call(one, chain([decode()], iter(decode, None))))
-        if known is not None:
+                # Decode once now, so that an error stops the plan, and again for each retry.
+                arguments = chain([decode()], iter(decode, None))
+                write.calls.append(_FunctionCall(function, arguments))
+        if last_applied is not None:
             # The mark that begins an erasure has a number too.
-            known = known._replace(version=batch.events[-1].event_seq)
-            write.versions[entry.key.packed] = self._applied[entry.key.packed] = known
+            last_applied = last_applied._replace(version=batch.events[-1].event_seq)
+            write.versions[entry.key.packed] = last_applied
+            self._applied[entry.key.packed] = last_applied
 
-    def _functions(self, write: _Write, event_type: str) -> Sequence[FunctionSpec]:
+    def _find_functions(self, write: _Write, event_type: str) -> Sequence[FunctionSpec]:
         """Return the functions for an event type, and record that it was skipped if there are none."""
-        if found := self._definition.functions.get(event_type):
-            return found
+        if functions := self._definition.functions.get(event_type):
+            return functions
         if event_type in self._foreign:
             raise _StopError(
                 f"Another release has a function for {event_type}, and this one has none. If you "
@@ -238,17 +256,19 @@ class _Planner:
         return ()
 
 
-def _merge(writes: Iterable[_Write]) -> _Write:
+def _merge_writes(writes: Iterable[_Write]) -> _Write:
     merged = _Write()
-    for one in writes:
-        merged.after, merged.at_us = one.after, one.at_us or merged.at_us
-        merged.anchor = one.anchor or merged.anchor
-        merged.events += one.events
-        merged.versions |= one.versions
-        merged.skipped |= one.skipped
-        if one.calls:
-            merged.tenant, merged.about = one.tenant, one.about
-            merged.calls += one.calls
+    for write in writes:
+        merged.after = write.after
+        merged.at_us = write.at_us or merged.at_us
+        merged.anchor = write.anchor or merged.anchor
+        merged.events += write.events
+        merged.versions |= write.versions
+        merged.skipped |= write.skipped
+        if write.calls:
+            merged.tenant = write.tenant
+            merged.about = write.about
+            merged.calls += write.calls
     return merged
 
 
@@ -263,7 +283,7 @@ def _count_same_tenant(writes: Sequence[_Write]) -> int:
     return len(writes)
 
 
-def _rebuild_hint(definition: Definition) -> str:
+def _rebuild_hint(definition: ProjectionDefinition) -> str:
     return f"Run `landed projection rebuild {definition.name} --app MODULE:APP`"
 
 
@@ -285,7 +305,7 @@ def _call_work(session: Any, work: _Work) -> Any:
     return session.run_sync(work, apply)
 
 
-def _apply_calls(calls: Sequence[_Call], session: Session | None, apply: _Apply) -> None:
+def _apply_calls(calls: Sequence[_FunctionCall], session: Session | None, apply: _Apply) -> None:
     """Call the functions so that their result does not depend on which events share a session."""
     for call in calls:
         apply(call.function, next(call.arguments))
@@ -323,7 +343,7 @@ class Projector:
 
     def __init__(
         self,
-        definition: Definition,
+        definition: ProjectionDefinition,
         runtime: Runtime,
         log: SharedLog,
         database: Database,
@@ -340,7 +360,9 @@ class Projector:
             functions[0],
             name=f"The projection {definition.name}",
             limits=definition.limits,
-            session_class=next((one.session_class for one in functions if one.session_class), None),
+            session_class=next(
+                (function.session_class for function in functions if function.session_class), None
+            ),
         )
         self._handler = Handler(name=self.name, function=runtime.wrap_handler(spec, _call_work))
         self._is_async = spec.is_async
@@ -353,12 +375,12 @@ class Projector:
         """Return the number of Landed's connections that the application's functions can hold."""
         return 0 if self._is_async else 1
 
-    async def load_cursor(self) -> Cursor:
+    async def load_cursor(self) -> ProjectionCursor:
         """Return the projection's cursor. Create it if necessary."""
         name = self._definition.name
-        found = await self._database.read(lambda db: projection_cursors.load_cursors(db, name))
-        if found:
-            return found[0]
+        cursors = await self._database.read(lambda db: projection_cursors.load_cursors(db, name))
+        if cursors:
+            return cursors[0]
         return await self._database.transact(lambda db: projection_cursors.lock_cursor(db, name))
 
     async def run_once(self) -> int:
@@ -383,9 +405,10 @@ class Projector:
         cursor = self._cursor
         if stop.may_pass and not cursor.is_stalled:
             return
-        if not await self._database.transact(
+        is_reported = await self._database.transact(
             lambda db: projection_cursors.report_stop(db, cursor, str(stop), stop.since_us)
-        ):
+        )
+        if not is_reported:
             return  # what was read after the cursor belongs to a later revision
         self.failure = str(stop)
         self._paused = cursor.revision, self._database.monotonic_ms() + self._pause_ms
@@ -394,7 +417,8 @@ class Projector:
         self._runtime.on_event("handling.failed", {"handler": self.name, "error": entry})
 
     async def _advance(self) -> int:
-        definition, state = self._definition, self._cursor.state
+        definition = self._definition
+        state = self._cursor.state
         if state.version not in (None, definition.version):
             raise _StopError(
                 f"The tables were built by version {state.version} of the projection, and this release "
@@ -402,14 +426,14 @@ class Projector:
                 may_pass=definition.version < (state.version or 0),  # a newer release is running it
             )
         if state.version is None or not definition.is_recorded_in(state):
-            missed = await self._database.transact(
+            missed_types = await self._database.transact(
                 lambda db: projection_cursors.add_definition(
                     db, definition.name, definition.version, definition.handled
                 )
             )
-            if missed:
+            if missed_types:
                 raise _StopError(
-                    f"This release has a function for {missed[0]}, but the projection has already "
+                    f"This release has a function for {missed_types[0]}, but the projection has already "
                     f"passed such events. {_rebuild_hint(definition)}"
                 )
             return 1
@@ -427,9 +451,10 @@ class Projector:
 
         With tenants, it runs as each tenant whose events were applied, which may have its own schema.
         """
-        definition, state = self._definition, self._cursor.state
-        started = replace_state(state, log=(info.log_id, info.restore_epoch))
-        calls = [_Call(definition.reset, repeat(None))]
+        definition = self._definition
+        state = self._cursor.state
+        started_state = msgspec.structs.replace(state, log=(info.log_id, info.restore_epoch))
+        calls = [_FunctionCall(definition.reset, repeat(None))]
         reset = partial(_apply_calls, calls)
         tenants: dict[str | None, bool] = {None: True}
         if self._runtime.tenants is not None:
@@ -437,24 +462,25 @@ class Projector:
                 lambda db: projection_cursors.find_tenants(db, definition.name)
             )
         if not tenants:
-            return int(await self._commit(started, self._cursor.behind_since))
-        for left, (tenant, has_events) in reversed(list(enumerate(tenants.items()))):
-            following = state if left else started
+            return int(await self._commit(started_state, self._cursor.behind_since))
+        for tenants_left, (tenant, has_events) in reversed(list(enumerate(tenants.items()))):
+            # Only the last tenant's transaction binds the cursor, so an interrupted reset resumes.
+            next_state = state if tenants_left else started_state
             forget = partial(
                 projection_cursors.delete_versions, name=definition.name, tenant=tenant
             )
-            commit = partial(self._commit, following, self._cursor.behind_since)
+            commit = partial(self._commit, next_state, self._cursor.behind_since)
             try:
-                is_first = await commit(reset, tenant, forget)
-            except _FunctionError as e:
+                is_committed = await commit(reset, tenant, forget)
+            except _FunctionError as error:
                 # A tenant whose aggregates were all erased may be gone.
-                if has_events or not isinstance(e.__cause__, ActivationError):
-                    raise _StopError(f"Its reset failed: {e}") from e.__cause__
+                if has_events or not isinstance(error.__cause__, ActivationError):
+                    raise _StopError(f"Its reset failed: {error}") from error.__cause__
                 _LOG.warning(
-                    "The rebuild of %s skipped the tenant %s: %s", definition.name, tenant, e
+                    "The rebuild of %s skipped the tenant %s: %s", definition.name, tenant, error
                 )
-                is_first = await commit(None, tenant, forget)
-            if not is_first:
+                is_committed = await commit(None, tenant, forget)
+            if not is_committed:
                 return 0
         return 1
 
@@ -467,14 +493,16 @@ class Projector:
         position = 0 if state.anchor is None else state.anchor[0]
         if state.anchor is not None:
             page = await self._read(position - 1, 1)
-            if [_identify(one) for one in page.entries] != [state.anchor]:
+            if [_identify_entry(entry) for entry in page.entries] != [state.anchor]:
                 raise _StopError(
                     "The log was restored from a backup or replaced, and lacks events that the tables "
                     f"contain. {_rebuild_hint(self._definition)}",
                     may_pass=page.next_after < position <= info.position,  # it may only be hidden
                 )
-        resumed = replace_state(state, log=(info.log_id, info.restore_epoch), after=position)
-        return int(await self._commit(resumed, self._cursor.behind_since))
+        resumed_state = msgspec.structs.replace(
+            state, log=(info.log_id, info.restore_epoch), after=position
+        )
+        return int(await self._commit(resumed_state, self._cursor.behind_since))
 
     # --- Events
 
@@ -488,7 +516,7 @@ class Projector:
         entries = page.entries
         while entries and not page.is_at_end:
             last = _request_of(entries[-1])
-            complete = [at for at, one in enumerate(entries) if _request_of(one) != last]
+            complete = [index for index, entry in enumerate(entries) if _request_of(entry) != last]
             if complete:
                 entries = entries[: complete[-1] + 1]
                 return FeedPage(entries, entries[-1].position, False)
@@ -497,7 +525,8 @@ class Projector:
         return page._replace(entries=entries)
 
     async def _apply_page(self, info: LogInfo) -> int:
-        definition, cursor = self._definition, self._cursor
+        definition = self._definition
+        cursor = self._cursor
         page = await self._read_commands()
         if await is_restored(self._log, info):
             return 1
@@ -512,7 +541,9 @@ class Projector:
             ):
                 await self._commit(cursor.state, None)
             return 0
-        keys = {one.key.packed for one in page.entries if definition.aggregates.get(one.key.type)}
+        keys = {
+            entry.key.packed for entry in page.entries if definition.aggregates.get(entry.key.type)
+        }
         applied = await self._database.read(
             lambda db: projection_cursors.load_versions(db, definition.name, keys)
         )
@@ -522,8 +553,8 @@ class Projector:
         stop = None
         try:
             writes.extend(planner.plan(page.entries))
-        except _StopError as e:
-            stop = e
+        except _StopError as error:
+            stop = error
         else:
             writes.append(_Write(page.next_after))
         if not await self._apply_writes(writes, is_current=is_current and stop is None):
@@ -539,8 +570,9 @@ class Projector:
         """
         while writes:
             count = _count_same_tenant(writes[: self._writes_max])
-            write, state = _merge(writes[:count]), self._cursor.state
-            following = replace_state(
+            write = _merge_writes(writes[:count])
+            state = self._cursor.state
+            next_state = msgspec.structs.replace(
                 state,
                 after=write.after,
                 anchor=write.anchor or state.anchor,
@@ -548,24 +580,20 @@ class Projector:
                 events=state.events + write.events,
             )
             is_last = is_current and count == len(writes)
-            work = partial(_apply_calls, write.calls)
+            behind_since = None if is_last else (write.at_us or self._cursor.behind_since)
+            work = partial(_apply_calls, write.calls) if write.calls else None
+            save_versions = partial(
+                projection_cursors.save_versions, name=self._definition.name, changed=write.versions
+            )
             try:
                 if not await self._commit(
-                    following,
-                    None if is_last else write.at_us or self._cursor.behind_since,
-                    work if write.calls else None,
-                    write.tenant,
-                    partial(
-                        projection_cursors.save_versions,
-                        name=self._definition.name,
-                        changed=write.versions,
-                    ),
+                    next_state, behind_since, work, write.tenant, save_versions
                 ):
                     return False
-            except _FunctionError as e:
+            except _FunctionError as error:
                 if count == 1:
-                    reason = f"It failed at {write.about}: {e}"
-                    raise _StopError(reason, since_us=write.at_us) from e.__cause__
+                    reason = f"It failed at {write.about}: {error}"
+                    raise _StopError(reason, since_us=write.at_us) from error.__cause__
                 self._writes_max = count // 2
             else:
                 self._writes_max = min(PAGE, 2 * self._writes_max)
@@ -574,7 +602,7 @@ class Projector:
 
     async def _commit(
         self,
-        state: State,
+        state: ProjectionState,
         behind_since: int | None,
         work: _Work | None = None,
         tenant: str | None = None,
@@ -591,47 +619,49 @@ class Projector:
         cursor = self._cursor
 
         def move(db: AppConnection) -> bool:
-            if is_first := projection_cursors.advance(db, cursor, state, behind_since):
+            is_committed = projection_cursors.advance(db, cursor, state, behind_since)
+            if is_committed:
                 record(db)
-            return is_first
+            return is_committed
 
         if work is None:
-            is_first = await self._database.transact(move)
+            is_committed = await self._database.transact(move)
         else:
-            is_first = await self._call(work, tenant, move)
-        revision = cursor.revision + (state != cursor.state)
+            is_committed = await self._call(work, tenant, move)
+        revision = cursor.revision if state == cursor.state else cursor.revision + 1
         self._cursor = cursor._replace(
             revision=revision, state=state, behind_since=behind_since, checked_at=cursor.read_us
         )
-        return is_first
+        return is_committed
 
     async def _call(
         self, work: _Work, tenant: str | None, move: Callable[[AppConnection], bool]
     ) -> bool:
         cause = Cause(kind="projection", id=self._definition.name, tenant=tenant)
+        timeout_s = self._definition.limits.timeout_s or TIMEOUT_S
         invocation = Invocation(
             self._handler,
-            Call(argument=work, cause=cause, subject=self.name, span={}),
+            HandlerCall(argument=work, cause=cause, subject=self.name, span={}),
             partial(suppress_spans, is_suppressed=False),
             partial(_CursorTransaction, move),
-            timeout_s := self._definition.limits.timeout_s or TIMEOUT_S,
+            timeout_s,
         )
         error: BaseException
         try:
-            with excused(), running_projection(self._definition.name):
+            with excluding_from_round(), running_projection(self._definition.name):
                 return await self._caller.run(invocation)
         except TimeoutError:
             error = TimeoutError(f"The function exceeded its timeout of {timeout_s:g} s.")
-        except HandlerError as e:
-            error = e.cause
+        except HandlerError as handler_error:
+            error = handler_error.cause
         except RetryTransactionError:
             raise
-        except StorageError as e:
-            if not e.is_outcome_known or is_retryable(e.__cause__):
+        except StorageError as storage_error:
+            if not storage_error.is_outcome_known or is_retryable(storage_error.__cause__):
                 raise
-            error = e
-        except (SQLAlchemyError, ConfigurationError) as e:
-            error = e
+            error = storage_error
+        except (SQLAlchemyError, ConfigurationError) as other_error:
+            error = other_error
         if is_outage(error) or (isinstance(error, TimeoutError) and not invocation.has_started):
             raise StorageError(f"the database failed: {error}") from error
         failure = describe_failure(error, self.name)

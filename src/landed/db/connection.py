@@ -63,17 +63,17 @@ def forbid_use_after_fork(engine: Engine) -> None:
     SQLite would believe that the child holds the parent's file locks, which can damage the file. An engine
     without connections stays usable, because servers often load the application and then fork.
     """
-    owned = _Connected(engine, is_usable_in_child=False)
+    owned = _ForkGuard(engine, is_usable_in_child=False)
     event.listen(engine, "connect", lambda *_: owned.own())
 
 
 def reconnect_after_fork(engine: Engine) -> None:
     """Make an engine open new connections in a forked child. This is not safe with SQLite."""
-    owned = _Connected(engine, is_usable_in_child=True)
+    owned = _ForkGuard(engine, is_usable_in_child=True)
     event.listen(engine, "connect", lambda *_: owned.own())
 
 
-class _Connected(OwnedByProcess):
+class _ForkGuard(OwnedByProcess):
     __slots__ = ("_engine", "_is_usable_in_child")
 
     def __init__(self, engine: Engine, *, is_usable_in_child: bool) -> None:
@@ -181,7 +181,7 @@ class AppContext:
         """
         return int(self.clock.wall_ms()) * _MICROS
 
-    def not_below(self, stored_us: int) -> int:
+    def advance_clock_to(self, stored_us: int) -> int:
         """Advance the application's clock to ``stored_us`` (Unix microseconds) if it is behind.
 
         Return how many microseconds the clock was advanced.
@@ -279,11 +279,11 @@ def uuid_text(conn: Connection, column: ColumnElement[UUID]) -> ColumnElement[st
     """Return a UUID column in the format of ``str(UUID)``, for comparison with text columns."""
     if is_postgres(conn.dialect):
         return cast(column, Text)
-    return _dashed(column)
+    return _add_dashes(column)
 
 
 @lru_cache
-def _dashed(column: ColumnElement[UUID]) -> ColumnElement[str]:
+def _add_dashes(column: ColumnElement[UUID]) -> ColumnElement[str]:
     """Return an SQL expression that adds the dashes to a hexadecimal UUID.
 
     It is cached, because building it takes longer than most queries.
@@ -317,7 +317,8 @@ def discard_read_only_connections(engine: Engine) -> None:
 
 
 def _recycle(context: ExceptionContext) -> None:
-    error, conn = context.original_exception, context.connection
+    error = context.original_exception
+    conn = context.connection
     state = sqlstate_of(error)
     if state == _READ_ONLY and conn is not None and not conn.invalidated:
         # Not is_disconnect: the transaction may be read-only on purpose, and must stay usable after a
@@ -462,7 +463,9 @@ def failure_of(
     is_known = not (is_committing and _is_commit_outcome_unknown(error))
     if deadline is not None and deadline.has_expired:
         return StorageError(deadline.describe(), is_outcome_known=is_known)
-    return StorageError(f"the database failed: {_first_line(error)}", is_outcome_known=is_known)
+    return StorageError(
+        f"the database failed: {_format_driver_error(error)}", is_outcome_known=is_known
+    )
 
 
 @contextmanager
@@ -488,7 +491,8 @@ def is_outage(error: BaseException | None) -> bool:
     The same work can succeed later without any change, so it gets a 503 or is retried without using up an
     attempt. Errors are followed to their causes, since Landed and the frameworks wrap the driver's.
     """
-    is_storage, seen = False, set()
+    is_storage = False
+    seen = set()
     while error is not None and id(error) not in seen:  # `raise e from e` makes a cycle
         seen.add(id(error))
         is_storage = is_storage or isinstance(error, StorageError | DBAPIError)
@@ -553,7 +557,7 @@ def as_retry(error: DBAPIError) -> RetryTransactionError | None:
     return retry
 
 
-def jittered_us(base_us: int, tries: int, cap_us: int, rng: random.Random) -> int:
+def jittered_delay_us(base_us: int, tries: int, cap_us: int, rng: random.Random) -> int:
     """Return a random delay before the next retry, in microseconds.
 
     The delay is between zero and ``base_us * 2**tries``, and never exceeds ``cap_us``.
@@ -571,7 +575,7 @@ def _is_commit_outcome_unknown(error: DBAPIError | ConnectionError) -> bool:
     return not is_retryable(error) and not isinstance(error, IntegrityError)
 
 
-def _first_line(error: Exception) -> str:
+def _format_driver_error(error: Exception) -> str:
     cause = getattr(error, "orig", error)
     line = str(cause).strip().partition("\n")[0]
     return (

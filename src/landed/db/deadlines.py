@@ -64,7 +64,7 @@ def read_timeout_s() -> float:
     )
 
 
-class Server:
+class ServerState:
     """This process's view of one database, shared by the application's engine and Landed's own."""
 
     def __init__(self) -> None:
@@ -152,14 +152,14 @@ class Server:
             await asyncio.sleep(_TICK_S)  # an expiry restarts its deadline before it is recorded
 
 
-_SERVERS: Final[WeakKeyDictionary[Dialect, Server]] = WeakKeyDictionary()
+_SERVERS: Final[WeakKeyDictionary[Dialect, ServerState]] = WeakKeyDictionary()
 
 
-def server_of(engine: Engine) -> Server:
+def server_of(engine: Engine) -> ServerState:
     """Return the state of an engine's database. The first call lets deadlines see its connections."""
     server = _SERVERS.get(engine.dialect)
     if server is None:
-        server = _SERVERS[engine.dialect] = Server()
+        server = _SERVERS[engine.dialect] = ServerState()
     if engine not in server.engines:
         server.engines.add(engine)
         # The engines that `execution_options` creates, perhaps one for each request, share a pool.
@@ -261,7 +261,9 @@ class Deadline:
 
     def _may_wait_for_pool(self, pings: set[object]) -> bool:
         """Return whether the pool is fully used, with no ping that has lasted since the last call."""
-        pool, suspects, self._suspects = self._engine.pool, self._suspects, pings
+        pool = self._engine.pool
+        suspects = self._suspects
+        self._suspects = pings
         if not isinstance(pool, QueuePool) or pool.overflow() < 0 or suspects & pings:
             return False
         if pings and not suspects:
@@ -290,10 +292,8 @@ def limit_idle_time(conn: Connection) -> str:
     It makes PostgreSQL end that transaction if its machine disappears. The application's own
     ``idle_in_transaction_session_timeout`` takes precedence.
     """
-    name, idle_ms = (
-        "'idle_in_transaction_session_timeout'",
-        round(server_of(conn.engine).idle_s * 1000),
-    )
+    name = "'idle_in_transaction_session_timeout'"
+    idle_ms = round(server_of(conn.engine).idle_s * 1000)
     return (
         f"CASE pg_catalog.current_setting({name}) WHEN '0'"
         f" THEN pg_catalog.set_config({name}, '{idle_ms}', true) END"

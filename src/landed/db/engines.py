@@ -110,7 +110,8 @@ def configured_arguments(engine: Engine) -> Arguments | None:
     if getattr(creator, "__module__", None) != create_engine.__module__:
         return None
     variables = inspect.getclosurevars(creator).nonlocals
-    args, kwargs = variables.get("cargs_tup", variables.get("cargs")), variables.get("cparams")
+    args = variables.get("cargs_tup", variables.get("cargs"))
+    kwargs = variables.get("cparams")
     return None if args is None or kwargs is None else (list(args), dict(kwargs))
 
 
@@ -142,7 +143,8 @@ def use_running_loop(engine: Engine | AsyncEngine) -> None:
 
     Does nothing if the engine is already associated with a loop that is still running.
     """
-    source, loop = sync_engine_of(engine), running_loop()
+    source = sync_engine_of(engine)
+    loop = running_loop()
     recorded = _APPLICATION_LOOPS.get(source)
     if threading.current_thread().name == _LOOP_THREAD:
         return
@@ -265,11 +267,11 @@ def derive_engine(
             f"Landed supports PostgreSQL and SQLite, not {source.dialect.name}."
         )
     design = _design_pool(source, is_dedicated=is_dedicated)
-    derived = (_from_async if source.dialect.is_async else _from_sync)(source, design)
+    derived = (_derive_from_async if source.dialect.is_async else _derive_from_sync)(source, design)
     return allow_for_requests(derived, pool_limit(source) if is_dedicated else pool_size)
 
 
-def adopt(engine: Engine) -> Engine:
+def adopt_engine(engine: Engine) -> Engine:
     """Configure an engine that only Landed uses, and return it."""
     server_of(engine)
     if is_postgres(engine.dialect):
@@ -357,7 +359,8 @@ class _PoolDesign(NamedTuple):
 
 
 def _design_pool(source: Engine, *, is_dedicated: bool) -> _PoolDesign:
-    pool, is_async = source.pool, source.dialect.is_async
+    pool = source.pool
+    is_async = source.dialect.is_async
     options: dict[str, Any] = {"recycle": pool._recycle, "pre_ping": pool._pre_ping}
     if is_dedicated and not isinstance(pool, QueuePool):
         return _PoolDesign(type(pool), options)
@@ -367,13 +370,17 @@ def _design_pool(source: Engine, *, is_dedicated: bool) -> _PoolDesign:
     kind: type[Pool] = AsyncAdaptedQueuePool if is_async else QueuePool
     size, overflow = _SQLITE_CONNECTIONS
     if is_dedicated and isinstance(pool, QueuePool):
-        kind, size, overflow = type(pool), pool.size(), pool._max_overflow
+        kind = type(pool)
+        size = pool.size()
+        overflow = pool._max_overflow
     elif is_postgres(source.dialect):
-        kind, size, overflow = AsyncClosingPool if is_async else ClosingPool, NO_LIMIT, 0
+        kind = AsyncClosingPool if is_async else ClosingPool
+        size = NO_LIMIT
+        overflow = 0
     return _PoolDesign(kind, {**options, "pool_size": size, "max_overflow": overflow})
 
 
-def _from_sync(source: Engine, design: _PoolDesign) -> Engine:
+def _derive_from_sync(source: Engine, design: _PoolDesign) -> Engine:
     """Create an engine with a separate pool, based on the application's synchronous engine.
 
     Event handlers use the new engine's connections, so the SQLAlchemy listeners of ``source`` are
@@ -390,16 +397,16 @@ def _from_sync(source: Engine, design: _PoolDesign) -> Engine:
     execution_options = dict(source.get_execution_options())
     if execution_options.get("isolation_level") == "AUTOCOMMIT":
         del execution_options["isolation_level"]
-    derived = _engine_on(Engine, pool, source, execution_options)
+    derived = _create_engine_on(Engine, pool, source, execution_options)
     if is_postgres(source.dialect):
         derived.dispatch = derived.dispatch._join(source.dispatch)
         event.listen(derived, "begin", _end_autocommit)
     elif arguments is None:
         event.listen(derived, "checkout", _replace_if_of_another_thread)
-    return adopt(derived)
+    return adopt_engine(derived)
 
 
-def _from_async(source: Engine, design: _PoolDesign) -> Engine:
+def _derive_from_async(source: Engine, design: _PoolDesign) -> Engine:
     """Create an engine with a separate pool, based on an ``AsyncEngine``'s settings.
 
     Only Landed's own queries use the new engine. Event handlers use the application's sessions.
@@ -410,7 +417,7 @@ def _from_async(source: Engine, design: _PoolDesign) -> Engine:
         for listener in source.pool.dispatch.connect
         if not getattr(listener, "__module__", "").startswith(("sqlalchemy.", "landed."))
     ]
-    if arguments and not is_postgres(source.dialect) and _accept_sqlite3(listeners):
+    if arguments and not is_postgres(source.dialect) and _can_use_sqlite3(listeners):
         # aiosqlite only forwards each call to sqlite3, through a thread.
         args, kwargs = arguments
         kwargs.pop("iter_chunk_size", None)
@@ -419,7 +426,7 @@ def _from_async(source: Engine, design: _PoolDesign) -> Engine:
         pool = design.create(lambda: connect(), dialect)  # noqa: PLW0108  # or it gets a record
         for listener in listeners:
             event.listen(pool, "connect", listener)
-        return adopt(_engine_on(Engine, pool, source, _schemas_of(source)))
+        return adopt_engine(_create_engine_on(Engine, pool, source, _schemas_of(source)))
     engine = _create_loop_engine(source, design)
     engine.create_twin = partial(_create_loop_engine, source, design)
     engine.needs_twin = bool(
@@ -428,7 +435,7 @@ def _from_async(source: Engine, design: _PoolDesign) -> Engine:
     return engine
 
 
-def _accept_sqlite3(listeners: list[Any]) -> bool:
+def _can_use_sqlite3(listeners: list[Any]) -> bool:
     """Return whether connect listeners work without aiosqlite's adapter and its ``run_async``."""
     with closing(sqlite3.connect(":memory:")) as connection:
         try:
@@ -456,11 +463,11 @@ def _create_loop_engine(source: Engine, design: _PoolDesign) -> _LoopEngine:
         return adapted
 
     pool = design.create(connect, source.dialect)
-    engine = _engine_on(_LoopEngine, pool, source, _schemas_of(source))
+    engine = _create_engine_on(_LoopEngine, pool, source, _schemas_of(source))
     engine.source = source
     if isinstance(pool, ClosingPool):
         pool.run = engine.run_with_deadline
-    adopt(engine)
+    adopt_engine(engine)
     return engine
 
 
@@ -476,7 +483,7 @@ def _schemas_of(source: Engine) -> dict[str, Any]:
     return {"schema_translate_map": schemas} if schemas else {}
 
 
-def _engine_on(kind: type[E], pool: Pool, source: Engine, options: dict[str, Any]) -> E:
+def _create_engine_on(kind: type[E], pool: Pool, source: Engine, options: dict[str, Any]) -> E:
     dialect: Any = pool._dialect
     hide = source.hide_parameters
     return kind(pool, dialect, source.url, execution_options=options, hide_parameters=hide)
@@ -484,7 +491,8 @@ def _engine_on(kind: type[E], pool: Pool, source: Engine, options: dict[str, Any
 
 def _connect(source: Engine, record: ConnectionPoolEntry) -> Any:
     """Open a connection as ``source`` would, converting other errors to the driver's own."""
-    connect, dialect = partial(source.pool._invoke_creator, record), source.dialect
+    connect = partial(source.pool._invoke_creator, record)
+    dialect = source.dialect
     try:
         if not is_postgres(dialect):
             return connect()
@@ -566,7 +574,7 @@ class _LoopEngine(Engine):
                 try:
                     future.set_result(await greenlet_spawn(function, self))
                 except asyncio.CancelledError:
-                    future.set_exception(_loop_ended())
+                    future.set_exception(_loop_ended_error())
                 except BaseException as e:  # noqa: BLE001  # raised in the caller
                     future.set_exception(e)
 
@@ -585,7 +593,7 @@ class _LoopEngine(Engine):
                 future.exception(_LOOP_CHECK_S)
         if future.done():
             return future.result()
-        raise _loop_ended()
+        raise _loop_ended_error()
 
     def run_with_deadline(self, function: Callable[[], None]) -> None:
         """Call a function on the engine's loop, and block until it has returned."""
@@ -606,7 +614,7 @@ class _LoopEngine(Engine):
             self.wait_for(closing_)
 
 
-def _loop_ended() -> StorageError:
+def _loop_ended_error() -> StorageError:
     message = "The event loop of the database connection has shut down."
     return StorageError(message, is_outcome_known=False)
 
@@ -653,7 +661,8 @@ async def run_async(engine: Engine, function: Callable[[Engine], R], group: Hash
     """
     notice_fork()
     if not isinstance(engine, _LoopEngine):
-        threads, context = _start_threads(os.getpid(), group), contextvars.copy_context()
+        threads = _start_threads(os.getpid(), group)
+        context = contextvars.copy_context()
         if blocking.is_blocking():
             return threads.submit(context.run, function, engine).result()
         loop = asyncio.get_running_loop()

@@ -21,7 +21,7 @@ from landed._internal.errors import ConfigurationError
 from landed.effects.network.sdk_recording import Observer, observe
 from landed.effects.network.transport import ConnectionPools, parse_url
 from landed.effects.rules.contracts import Contract, KeySupport, StatusMap
-from landed.worker.definitions.signatures import Limits
+from landed.worker.definitions.signatures import FunctionLimits
 
 C = TypeVar("C")
 
@@ -174,7 +174,7 @@ class Api:
                 "effect starts, has no key. Pass strict=True to record() to block such writes, or "
                 "strict=False if other code shares this client."
             )
-        if any(client is known for known, _ in self._recorded):
+        if any(client is recorded_client for recorded_client, _ in self._recorded):
             raise ConfigurationError(
                 f"Api {self.name}: this client is already recorded. Call record() once, and pass its "
                 "result to each effect."
@@ -189,8 +189,8 @@ class Api:
 
         :meta private:
         """
-        for known, observer in self._recorded:
-            if client is known:
+        for recorded_client, observer in self._recorded:
+            if client is recorded_client:
                 return observer
         raise ConfigurationError(
             f"{where}: via= must be what record() of the effect's Api returned:\n"
@@ -250,9 +250,11 @@ class Api:
         if request.method in READ_METHODS or request.extensions.get("read_only"):
             return False
         path = request.url.path
-        paths = {path, path.removeprefix(parse_url(self.url).path.rstrip("/"))}
-        paths.add(request.extensions.get("operation", path))
-        return not any(fnmatchcase(one, pattern) for one in paths for pattern in self.read_only)
+        base_path = parse_url(self.url).path.rstrip("/")
+        paths = {path, path.removeprefix(base_path), request.extensions.get("operation", path)}
+        return not any(
+            fnmatchcase(candidate, pattern) for candidate in paths for pattern in self.read_only
+        )
 
     def serves(self, url: httpx.URL) -> bool:
         """Return whether a URL has this API's host and port.
@@ -337,9 +339,9 @@ def apply_limits(
         raise ConfigurationError(
             f"Api {name}: rate_limit={rate_limit!r} is invalid. Pass requests per second, more than 0."
         )
-    Limits.parse(f"Api {name}", {"concurrency": concurrency})
-    given: dict[str, Any] = {"rate_limit": rate_limit, "concurrency": concurrency}
-    changes = {field: value for field, value in given.items() if value is not None}
+    FunctionLimits.parse(f"Api {name}", {"concurrency": concurrency})
+    options: dict[str, Any] = {"rate_limit": rate_limit, "concurrency": concurrency}
+    changes = {field: value for field, value in options.items() if value is not None}
     for field, value in changes.items():
         if getattr(contract, field) not in (value, getattr(_DEFAULT_CONTRACT, field)):
             raise ConfigurationError(
@@ -360,24 +362,24 @@ def format_error(error: BaseException) -> str:
     return prepare_error(error)[:300] + place
 
 
-def _adjust_contract(given: Contract) -> Contract:
-    """Return the default contract, overridden by the fields and status codes set in ``given``."""
+def _adjust_contract(overrides: Contract) -> Contract:
+    """Return the default contract, overridden by the fields and status codes set in ``overrides``."""
     blank = Contract()
     changes = {
-        field.name: getattr(given, field.name)
+        field.name: getattr(overrides, field.name)
         for field in fields(Contract)
-        if getattr(given, field.name) != getattr(blank, field.name)
+        if getattr(overrides, field.name) != getattr(blank, field.name)
     }
-    lists = [field.name for field in fields(StatusMap) if field.name != "is_success_durable"]
-    listed = {name: getattr(given.statuses, name) for name in lists}
-    taken = {code for codes in listed.values() for code in codes}
-    taken.update(given.fence.rejected_by if given.fence else ())
+    list_names = [field.name for field in fields(StatusMap) if field.name != "is_success_durable"]
+    codes_by_list = {name: getattr(overrides.statuses, name) for name in list_names}
+    listed_codes = {code for codes in codes_by_list.values() for code in codes}
+    listed_codes.update(overrides.fence.rejected_by if overrides.fence else ())
     defaults = _DEFAULT_CONTRACT.statuses
-    merged = {
-        name: (*listed[name], *(code for code in getattr(defaults, name) if code not in taken))
-        for name in lists
-    }
-    is_durable = given.statuses.is_success_durable or not given.statuses.success
+    merged = {}
+    for name in list_names:
+        default_codes = [code for code in getattr(defaults, name) if code not in listed_codes]
+        merged[name] = (*codes_by_list[name], *default_codes)
+    is_durable = overrides.statuses.is_success_durable or not overrides.statuses.success
     changes["statuses"] = StatusMap(is_success_durable=is_durable, **merged)
     return replace(_DEFAULT_CONTRACT, **changes)
 
@@ -391,14 +393,12 @@ def _add_idempotency(name: str, contract: Contract, ttl: object) -> Contract:
             f"retention={key.retention:g}. Remove one of them."
         )
     same_key = "replays_first_result" if key.same_key == "unsafe" else key.same_key
-    is_series_set = contract.retry_window != _DEFAULT_CONTRACT.retry_window
-    return replace(
-        contract,
-        key=replace(key, same_key=same_key, retention=ttl_s),
-        retry_window=contract.retry_window
-        if is_series_set
-        else min(to_seconds(contract.retry_window), ttl_s / 2),
-    )
+    is_window_set = contract.retry_window != _DEFAULT_CONTRACT.retry_window
+    retry_window = contract.retry_window
+    if not is_window_set:
+        retry_window = min(to_seconds(retry_window), ttl_s / 2)
+    key = replace(key, same_key=same_key, retention=ttl_s)
+    return replace(contract, key=key, retry_window=retry_window)
 
 
 def _fake_response(request: httpx.Request) -> httpx.Response:

@@ -11,12 +11,12 @@ from sqlalchemy import Connection
 
 from landed.app import Landed
 from landed.frameworks.fastapi.keys import depend_on
-from landed.idempotency.contract import WELL_KNOWN, Capabilities, describe
+from landed.idempotency.contract import WELL_KNOWN, Capabilities, describe_capabilities
 from landed.idempotency.key_store import reporting_outages
 from landed.idempotency.keys import is_anonymous
 from landed.idempotency.once import Caller
-from landed.idempotency.problems import Code, key_problem
-from landed.idempotency.records import KeyState, KeyStatus, Operation, key_status, tombstone
+from landed.idempotency.problems import ProblemCode, key_problem
+from landed.idempotency.records import KeyedOperation, KeyState, KeyStatus, key_status, tombstone
 
 _FORWARDED: Final = ("content-type", "content-encoding", "landed-response-erased")
 _OF_LOOKUP: Final = {KeyState.ABSENT: 404, KeyState.REJECTED: 404, KeyState.UNKNOWN: 500}
@@ -45,18 +45,19 @@ def key_router(
         caller: Overrides the application's ``caller``. Use the same one as the idempotent
             routes.
     """
-    router, who = APIRouter(), depend_on(landed._resources.choose_caller(caller))
+    router = APIRouter()
+    who = depend_on(landed._resources.choose_caller(caller))
     _ = landed.runtime  # its pool commits the tombstones
     store = landed._resources.keys
 
     async def respond(
-        act: Callable[[Connection, Operation], KeyStatus],
+        act: Callable[[Connection, KeyedOperation], KeyStatus],
         user: object,
         key: str,
         statuses: dict[KeyState, int],
     ) -> Response:
         if is_anonymous(user):
-            raise key_problem(Code.UNAUTHENTICATED)
+            raise key_problem(ProblemCode.UNAUTHENTICATED)
         operation = store.operation_of(key, user)
         with reporting_outages():
             result = await store.commit(lambda conn: act(conn, operation))
@@ -64,7 +65,8 @@ def key_router(
         stored = result.response
         if stored is not None and stored.status in capabilities.rejections:
             state = KeyState.REJECTED
-        headers, status = {"Landed-Key-State": state.value}, statuses.get(state, 200)
+        headers = {"Landed-Key-State": state.value}
+        status = statuses.get(state, 200)
         if stored is None:
             return JSONResponse({"state": state.value}, status, headers)
         headers["Landed-Response-Status"] = str(stored.status)
@@ -81,7 +83,7 @@ def key_router(
 
     async def get_capabilities() -> Response:
         """Return the guarantees that this service gives its clients."""
-        return JSONResponse(describe(capabilities))
+        return JSONResponse(describe_capabilities(capabilities))
 
     router.get(WELL_KNOWN)(get_capabilities)
     if capabilities.has_lookup:

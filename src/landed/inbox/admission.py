@@ -15,15 +15,21 @@ from landed._internal.times import to_datetime, to_unix_us
 from landed.db import key_values
 from landed.db.connection import AppConnection
 from landed.db.database import Database
-from landed.db.types import is_storable, storable
-from landed.inbox import events as cloudevents
+from landed.db.types import is_storable, to_storable
 from landed.inbox.classification import (
     Paths,
     SourceConfig,
     form_name,
     is_beyond_floor,
 )
-from landed.inbox.events import QUERY, DeliveredEvent, IdentityRule, RejectedDelivery, Verified
+from landed.inbox.events import (
+    QUERY,
+    TEXT_CHARS_MAX,
+    DeliveredEvent,
+    IdentityRule,
+    RejectedDelivery,
+    Verified,
+)
 from landed.inbox.provider import Provider, ProviderEvent, unparseable
 from landed.inbox.receipts import NewReceipt, new_receipt
 from landed.inbox.registry import routes_of, sources_of
@@ -38,8 +44,8 @@ Headers = Mapping[str, Sequence[str]]
 """All values of each request header, by lower-case name."""
 
 
-def _texts(event: DeliveredEvent) -> list[str]:
-    wanted = (
+def _text_attributes(event: DeliveredEvent) -> list[str]:
+    attributes = (
         event.event_source,
         event.id,
         event.type,
@@ -48,7 +54,7 @@ def _texts(event: DeliveredEvent) -> list[str]:
         event.sequence,
         event.content_type,
     )
-    return [text for text in wanted if text is not None]
+    return [text for text in attributes if text is not None]
 
 
 def read_provider_events(
@@ -59,11 +65,11 @@ def read_provider_events(
     A part that cannot be parsed is returned too, with ``parse_error`` set, so that it can be stored
     for review. See rule H45 in docs/development/rules.
     """
-    content_type = next(map(storable, headers.get("content-type", ())), None)
+    content_type = next(map(to_storable, headers.get("content-type", ())), None)
 
-    def delivered(event: ProviderEvent) -> DeliveredEvent:
+    def convert(event: ProviderEvent) -> DeliveredEvent:
         data = body if event.data is None else event.data
-        found = DeliveredEvent(
+        delivered_event = DeliveredEvent(
             event_source=event.event_source or provider.name,
             id=event.id,
             identity_rule=IdentityRule.FIELD if event.error is None else IdentityRule.DERIVED,
@@ -76,47 +82,51 @@ def read_provider_events(
             data=data,
             parse_error=event.error,
         )
-        if not all(map(is_storable, _texts(found))):
-            return delivered(
+        if not all(map(is_storable, _text_attributes(delivered_event))):
+            return convert(
                 unparseable(data, "An attribute contains a NUL or an unpaired surrogate.")
             )
-        limit = cloudevents.TEXT_CHARS_MAX  # in bytes, as the limit of PostgreSQL's indexes is
-        texts = found.id, found.schema_version or "", found.subject or ""
+        limit = TEXT_CHARS_MAX  # counted in bytes, like the limit of PostgreSQL's indexes
+        texts = (
+            delivered_event.id,
+            delivered_event.schema_version or "",
+            delivered_event.subject or "",
+        )
         if max(len(text.encode()) for text in texts) > limit:
-            return delivered(
+            return convert(
                 unparseable(data, f"The id, version or subject has more than {limit} bytes.")
             )
-        return found
+        return delivered_event
 
-    return tuple(map(delivered, provider.read(headers, body)))
+    return tuple(map(convert, provider.read(headers, body)))
 
 
 # --- Fingerprint schemes
 
-_SCHEME: Final = "fingerprint_scheme/"
+_SCHEME_PREFIX: Final = "fingerprint_scheme/"
 WAIT_S: Final = 0.5
 """The lock timeout for storing the schemes. It is short because deliveries wait in the meantime."""
 
 
-def remember(database: Database, registry: Registry) -> dict[str, Paths]:
+def store_fingerprint_schemes(database: Database, registry: Registry) -> dict[str, Paths]:
     """Store which JSON fields each webhook source leaves out when it hashes an event's payload.
 
     Returns every set of excluded fields ever stored, keyed by the name that identifies the set.
     Older sets are needed to compare a redelivery with an event that was hashed before the settings
     changed.
     """
-    declared = {
+    current_schemes = {
         form_name(source_config.excluded_paths): source_config.excluded_paths
         for source_config in sources_of(registry).values()
         if source_config.excluded_paths
     }
 
     def _work(db: AppConnection) -> dict[str, Paths]:
-        for name, paths in sorted(declared.items()):
-            key_values.write_if_absent(db.conn, _SCHEME + name, json.dumps(paths))
+        for name, paths in sorted(current_schemes.items()):
+            key_values.write_if_absent(db.conn, _SCHEME_PREFIX + name, json.dumps(paths))
         return {
             name: tuple(tuple(path) for path in json.loads(paths))
-            for name, paths in key_values.read_all(db.conn, _SCHEME).items()
+            for name, paths in key_values.read_all(db.conn, _SCHEME_PREFIX).items()
         }
 
     return database.transact_sync(_work, lock_wait_s=WAIT_S)
@@ -177,7 +187,7 @@ class DeliveryVerifier:
     """The excluded paths of each current or earlier fingerprint scheme, by name."""
 
     def admit(self, delivery: Delivery, source: str) -> AdmittedDelivery | RejectedDelivery:
-        """Check the signature and size of a webhook request to the source named ``source``.
+        """Verify a webhook request to the source named ``source``, and parse and classify its events.
 
         Returns the parsed events, ready to be stored, or the rejection to send back. See rule H2 in
         docs/development/rules.
@@ -247,7 +257,8 @@ def headers_to_store(headers: Headers, source_config: SourceConfig) -> dict[str,
     """
     allowed = STORED_HEADERS | source_config.stored_headers
     if source_config.secret_parameter and headers.get(QUERY):
-        pairs, secret = headers[QUERY][0].split("&"), f"{source_config.secret_parameter}="
+        pairs = headers[QUERY][0].split("&")
+        secret = f"{source_config.secret_parameter}="
         query = "&".join(pair for pair in pairs if not pair.startswith(secret))
         headers = {**headers, QUERY: [query] if query else []}
     return {

@@ -63,7 +63,7 @@ class ProviderEvent:
 class EventList(Protocol):
     """A provider's list of the events that it has created, whether or not they were delivered."""
 
-    kept_s: float
+    history_s: float
     """The age of the oldest events in the list."""
 
     def load(self, environ: Mapping[str, str]) -> None:
@@ -130,7 +130,7 @@ class Provider:
     volatile_paths: ClassVar[Paths] = ()
     """Members that differ between deliveries of one event. The fingerprint omits them."""
     sends_notices = False
-    """Whether some events are change notices (see ``notice``)."""
+    """Whether some events are change notices (see ``to_notice``)."""
     secret_parameter: ClassVar[str] = ""
     """A parameter of the query string that authenticates a delivery, and so is not stored."""
     has_modes: ClassVar[bool] = False
@@ -154,23 +154,25 @@ class Provider:
         mode: Mode | None = None,
     ) -> None:
         if name is not None:
-            self.name = _checked_name(name)
+            self.name = _check_name(name)
         if mode is not None and not self.has_modes:
             raise ConfigurationError(
                 f"{self.name}: mode= does not apply, because its test events have another secret. Remove it."
             )
         self._mode = mode
-        extra = [headers] if isinstance(headers, str) else headers
-        self.stored_headers = (*self.stored_headers, *map(str.lower, extra))
-        secret, url = unwrap_setting(secret), unwrap_setting(url)
-        self._given = (secret,) if isinstance(secret, str) else secret
+        extra_headers = [headers] if isinstance(headers, str) else headers
+        self.stored_headers = (*self.stored_headers, *map(str.lower, extra_headers))
+        secret = unwrap_setting(secret)
+        url = unwrap_setting(url)
+        self._passed_secrets = (secret,) if isinstance(secret, str) else secret
         self.url = url or ""
-        self._subjects = (
-            (subject,) if isinstance(subject, str) else tuple(subject)
-        ) or self.subjects
-        if plain := [text for text in self._subjects if not _PLACE.search(text)]:
+        subjects = (subject,) if isinstance(subject, str) else tuple(subject)
+        self._subjects = subjects or self.subjects
+        if constant_subjects := [
+            template for template in self._subjects if not _PLACEHOLDER.search(template)
+        ]:
             raise ConfigurationError(
-                f"{self.name}: subject={plain[0]!r} names no field of the event. Put the field in "
+                f"{self.name}: subject={constant_subjects[0]!r} names no field of the event. Put the field in "
                 "braces, as in "
                 '"order/{metadata.order_id}".'
             )
@@ -188,7 +190,7 @@ class Provider:
             ConfigurationError: A secret is missing or insecure, or the provider signs the
                 endpoint's URL and no URL is configured.
         """
-        self._load(environ, self._given)
+        self._load(environ, self._passed_secrets)
 
     def load_for_testing(self) -> None:
         """Load a random secret and a local URL, unless the application passed a valid secret.
@@ -203,14 +205,16 @@ class Provider:
         except ConfigurationError:
             self._load(self._test_environ, None)
 
-    def _load(self, environ: Mapping[str, str], given: Sequence[str] | None) -> None:
+    def _load(self, environ: Mapping[str, str], signing_secrets: Sequence[str] | None) -> None:
         variable = self._variable
         self.read_mode()
-        self.has_configured_secret = given is not None or environ is not self._test_environ
-        if given is None:
+        self.has_configured_secret = (
+            signing_secrets is not None or environ is not self._test_environ
+        )
+        if signing_secrets is None:
             names = (f"{variable}_SECRET", f"{variable}_SECRET_OLD")
-            given = [environ[name] for name in names if environ.get(name)]
-        if not given:
+            signing_secrets = [environ[name] for name in names if environ.get(name)]
+        if not signing_secrets:
             raise ConfigurationError(
                 f"{self.name}: no secret is configured. Set {variable}_SECRET, or pass "
                 f"{type(self).__name__}(secret=…)."
@@ -221,12 +225,12 @@ class Provider:
                 f"{self.name} signs the endpoint's URL. Set {variable}_URL to the URL that "
                 f"you registered with the provider, or pass {type(self).__name__}(url=…)."
             )
-        for secret in given:
+        for secret in signing_secrets:
             check_secret(secret.strip().encode(), f"{self.name}: the webhook secret")
-        self._authentication = self._scheme(
+        self._authentication = self._create_scheme(
             tuple(
                 SigningKey(id=f"{self.name}-{number}", secret=secret.strip().encode())
-                for number, secret in enumerate(given, 1)
+                for number, secret in enumerate(signing_secrets, 1)
             )
         )
 
@@ -235,7 +239,9 @@ class Provider:
 
         :meta private:
         """
-        mode = self._mode or (self.has_modes and ENVIRON.get(f"{self._variable}_MODE")) or None
+        mode: str | None = self._mode or None
+        if mode is None and self.has_modes:
+            mode = ENVIRON.get(f"{self._variable}_MODE") or None
         if mode not in (None, "live", "test"):
             raise ConfigurationError(
                 f"{self.name}: the mode {mode!r} is invalid. Set {self.describe_mode('live')}, or test."
@@ -290,7 +296,7 @@ class Provider:
             self.authentication,
             source=self.name,
             headers=headers,
-            body=self._signed(body),
+            body=self._signed_bytes(body),
             now_us=to_unix_us(check_aware("now", now)),
             is_stale_approved=is_stale_approved,
             check_ed25519=self._check_ed25519,
@@ -308,7 +314,7 @@ class Provider:
         events: list[ProviderEvent] = []
         for part in parts:
             try:
-                events += self._events(headers, part)
+                events += self._parse_events(headers, part)
             except Exception as e:  # noqa: BLE001  # includes the application's own read function
                 events.append(unparseable(part, e))
         return tuple(events)
@@ -360,12 +366,12 @@ class Provider:
         This is the value at ``object_path``, such as ``data.object`` for Stripe, or the whole body
         if that path is missing.
         """
-        found = document
+        value = document
         for name in self.object_path:
-            if not isinstance(found, dict) or name not in found:
+            if not isinstance(value, dict) or name not in value:
                 return document
-            found = found[name]
-        return found
+            value = value[name]
+        return value
 
     def without_unsigned(self, event: ReceivedEvent[Any]) -> ReceivedEvent[Any]:
         """Return an event without the parts that could be altered in a captured delivery, for ``tenant=``.
@@ -385,15 +391,14 @@ class Provider:
         It comes from the first ``subject`` template whose fields all exist in the event. Returns
         ``None`` if there is no such template, or if the name cannot be stored.
         """
-        found = self.object_of(document)
-        for form in self._subjects:
-            texts = [_plain(found, path) for path in _PLACE.findall(form)]
+        event_object = self.object_of(document)
+        for template in self._subjects:
+            texts = [_text_at(event_object, path) for path in _PLACEHOLDER.findall(template)]
             if all(texts):
-                left = iter(texts)
-                subject = _PLACE.sub(lambda _: next(left), form)  # noqa: B023  # called at once
-                return (
-                    subject if len(subject) <= SUBJECT_CHARS_MAX and is_storable(subject) else None
-                )
+                remaining_texts = iter(texts)
+                subject = _PLACEHOLDER.sub(lambda _: next(remaining_texts), template)  # noqa: B023  # called at once
+                is_usable = len(subject) <= SUBJECT_CHARS_MAX and is_storable(subject)
+                return subject if is_usable else None
         return None
 
     def sign(
@@ -425,8 +430,8 @@ class Provider:
         Unlike ``sign``, this takes the whole JSON body as ``document``, not only ``event.object``.
         If ``body`` is given, those exact bytes are signed instead.
         """
-        headers, made = self._delivery(type, document, id)
-        body = made if body is None else body
+        headers, generated_body = self._build_test_delivery(type, document, id)
+        body = generated_body if body is None else body
         return headers | self.signature(body, id, now=now), body
 
     def signature(
@@ -437,15 +442,15 @@ class Provider:
         For tests.
         """
         return signatures.sign(
-            self.authentication, self._signed(body), id=id, now_s=signing_time_s(now)
+            self.authentication, self._signed_bytes(body), id=id, now_s=signing_time_s(now)
         )
 
     # --- Hooks for subclasses
 
-    def _scheme(self, keys: tuple[SigningKey, ...]) -> Authentication:
+    def _create_scheme(self, keys: tuple[SigningKey, ...]) -> Authentication:
         raise NotImplementedError
 
-    def _signed(self, body: bytes) -> bytes:
+    def _signed_bytes(self, body: bytes) -> bytes:
         """Return the part of a webhook body that the provider signs, by default the whole body."""
         return body
 
@@ -454,14 +459,16 @@ class Provider:
 
     def _split(self, body: bytes) -> tuple[bytes, ...]:
         """Return the bytes of each event in a webhook body, which may contain several."""
-        return (body,) if self.id_headers else members(body)
+        return (body,) if self.id_headers else split_json_array(body)
 
-    def _events(self, headers: Headers, data: bytes) -> Sequence[ProviderEvent]:
+    def _parse_events(self, headers: Headers, data: bytes) -> Sequence[ProviderEvent]:
         """Parse a webhook body, or one item of a batched body, into events."""
         document = self.document(data)
         event = self._identify(headers, data, document)
-        version = _plain(document, self.version_member) or _first(headers, self.version_header)
-        time = _plain(document, self.time_member) or _first(headers, self.time_header)
+        version = _text_at(document, self.version_member) or _first_header(
+            headers, self.version_header
+        )
+        time = _text_at(document, self.time_member) or _first_header(headers, self.time_header)
         occurred_us = int(time) * 1_000_000 if _SECONDS.fullmatch(time) else timestamp_us(time)
         return [
             replace(
@@ -476,22 +483,30 @@ class Provider:
     def _identify(self, headers: Headers, data: bytes, document: Any) -> ProviderEvent:
         """Return a webhook event's id and type, read from the headers or else from the body."""
         if not self.id_headers:
-            return self._event(data, document)
-        found = [name for name in self.id_headers if name in headers] or self.id_headers
-        return ProviderEvent(line(headers, found[0]), line(headers, self.type_header))
+            return self._identify_from_body(data, document)
+        present_names = [name for name in self.id_headers if name in headers] or self.id_headers
+        return ProviderEvent(
+            single_header(headers, present_names[0]), single_header(headers, self.type_header)
+        )
 
-    def _event(self, data: bytes, document: Any) -> ProviderEvent:
+    def _identify_from_body(self, data: bytes, document: Any) -> ProviderEvent:
         """Read the id and type from an event's body."""
-        id = text(document[self.id_member]) if self.id_member else digest(self._signed(data))
-        return ProviderEvent(id, text(document[self.type_member]))
+        id = (
+            require_text(document[self.id_member])
+            if self.id_member
+            else id_from_bytes(self._signed_bytes(data))
+        )
+        return ProviderEvent(id, require_text(document[self.type_member]))
 
-    def _delivery(self, type: str, document: Any, id: str) -> tuple[dict[str, str], bytes]:
+    def _build_test_delivery(
+        self, type: str, document: Any, id: str
+    ) -> tuple[dict[str, str], bytes]:
         """Build an unsigned webhook request for a test, and return its headers and body."""
         if self.id_headers:
             return {self.id_headers[0]: id, self.type_header: type}, json.dumps(document).encode()
         # For providers without event ids, test_id keeps two test events distinct.
-        named = {self.id_member or "test_id": id, self.type_member: type}
-        return {}, json.dumps({**document, **named}).encode()
+        identity = {self.id_member or "test_id": id, self.type_member: type}
+        return {}, json.dumps({**document, **identity}).encode()
 
 
 def signing_time_s(now: datetime | None) -> int:
@@ -509,14 +524,16 @@ def unparseable(data: bytes, error: Exception | str) -> ProviderEvent:
     if isinstance(error, KeyError):
         error = f"The field or header {error} is missing."
     why = prepare_error(error)
-    return ProviderEvent(digest(data), "", event_source="unparseable", data=data, error=why[:500])
+    return ProviderEvent(
+        id_from_bytes(data), "", event_source="unparseable", data=data, error=why[:500]
+    )
 
 
 NOTICES: Final = "change notices"
 """The ``event_source`` of a change notice."""
 
 
-def notice(event: ProviderEvent) -> ProviderEvent:
+def to_notice(event: ProviderEvent) -> ProviderEvent:
     """Return a change notice, which says only that the object ``event.id`` has changed.
 
     A repeat cannot be told from the next change, so each delivery gets an id of its own.
@@ -532,7 +549,7 @@ def notice(event: ProviderEvent) -> ProviderEvent:
 _RESERVED_NAMES = ("activity", "dev", "healthz", "metrics", "readyz", "workers")
 
 
-def _checked_name(name: str) -> str:
+def _check_name(name: str) -> str:
     if not _NAME.fullmatch(name) or name in _RESERVED_NAMES:
         raise ConfigurationError(
             f"{name!r} cannot be the name of a source, because the name is part of a URL. Use up to 64 letters, "
@@ -541,11 +558,11 @@ def _checked_name(name: str) -> str:
     return name
 
 
-def _first(headers: Headers, name: str) -> str:
+def _first_header(headers: Headers, name: str) -> str:
     return next(iter(headers.get(name, ())), "")
 
 
-def members(body: bytes) -> tuple[bytes, ...]:
+def split_json_array(body: bytes) -> tuple[bytes, ...]:
     """Split a JSON array into the exact bytes of its items. Return any other body as the only item.
 
     Raises:
@@ -553,22 +570,23 @@ def members(body: bytes) -> tuple[bytes, ...]:
     """
     if not body.lstrip().startswith(b"["):
         return (body,)
-    sent = body.decode()
-    found: list[bytes] = []
-    at = sent.index("[") + 1
-    if (count := len(json.loads(sent))) > MEMBERS_MAX:
+    array_text = body.decode()
+    items: list[bytes] = []
+    offset = array_text.index("[") + 1
+    count = len(json.loads(array_text))
+    if count > MEMBERS_MAX:
         raise ValueError(f"The batch has {count} events, and the limit is {MEMBERS_MAX}.")
     for _ in range(count):
-        at = _GAP.match(sent, at).end()  # type: ignore[union-attr]  # it always matches
-        _, end = _DECODER.raw_decode(sent, at)
-        found.append(sent[at:end].encode())
-        at = end
-    if not found:
+        offset = _GAP.match(array_text, offset).end()  # type: ignore[union-attr]  # it always matches
+        _, end = _DECODER.raw_decode(array_text, offset)
+        items.append(array_text[offset:end].encode())
+        offset = end
+    if not items:
         raise ValueError("The body is an empty JSON array, so the batch has no events.")
-    return tuple(found)
+    return tuple(items)
 
 
-def _plain(document: Any, path: str) -> str:
+def _text_at(document: Any, path: str) -> str:
     """Return the string or integer at a dotted path as a string, or ``""`` if there is none."""
     for name in path.split("."):
         document = document.get(name) if isinstance(document, dict) else None
@@ -578,15 +596,15 @@ def _plain(document: Any, path: str) -> str:
 
 SUBJECT_CHARS_MAX: Final = 200
 MEMBERS_MAX: Final = 10_000
-"""Each item becomes a row, and two bytes are enough for an item."""
-_PLACE: Final = re.compile(r"\{([^{}]+)\}")
+"""The most events in a batch. An item of only two bytes becomes a row, so the size limit is not enough."""
+_PLACEHOLDER: Final = re.compile(r"\{([^{}]+)\}")
 _NAME: Final = re.compile(r"[A-Za-z0-9_-]{1,64}")
 _SECONDS: Final = re.compile(r"[0-9]{1,11}")
 _GAP: Final = re.compile(r"[\s,]*")
 _DECODER: Final = json.JSONDecoder()
 
 
-def form(body: bytes) -> dict[str, str]:
+def parse_form(body: bytes) -> dict[str, str]:
     """Parse a URL-encoded form.
 
     Raises:
@@ -595,7 +613,7 @@ def form(body: bytes) -> dict[str, str]:
     return dict(parse_qsl(body.decode(), keep_blank_values=True, strict_parsing=True))
 
 
-def digest(signed: bytes) -> str:
+def id_from_bytes(signed: bytes) -> str:
     """Return the hex SHA-256 hash of the signed bytes, as the id of an event that has none.
 
     Events with the same signed bytes therefore count as duplicates.
@@ -603,21 +621,23 @@ def digest(signed: bytes) -> str:
     return hashlib.sha256(signed).hexdigest()
 
 
-def parameter(headers: Headers, name: str) -> str:
+def query_parameter(headers: Headers, name: str) -> str:
     """Return the first value of a parameter in the request's query string, undecoded, or ``""``."""
-    return f"&{_first(headers, QUERY)}".partition(f"&{name}=")[2].partition("&")[0]
+    query = f"&{_first_header(headers, QUERY)}"
+    _, _, rest = query.partition(f"&{name}=")
+    return rest.partition("&")[0]
 
 
-def line(headers: Headers, name: str) -> str:
+def single_header(headers: Headers, name: str) -> str:
     """Return the value of the header ``name``.
 
     Raise an error if it is missing, empty or repeated.
     """
-    (found,) = headers[name]
-    return text(found)
+    (value,) = headers[name]
+    return require_text(value)
 
 
-def text(value: object) -> str:
+def require_text(value: object) -> str:
     """Return an event's id or type as a string.
 
     Raise ``ValueError`` if it is empty or not a string or integer.

@@ -31,7 +31,7 @@ from landed.ops.data.retention import policy_of
 from landed.ops.triage import unknown_requests
 from landed.worker.dispatch.context import WorkerContext
 from landed.worker.dispatch.dispatcher import ConditionalLoop
-from landed.worker.dispatch.stalls import excused
+from landed.worker.dispatch.stalls import excluding_from_round
 from landed.worker.execution.cron import forget_removed_schedules
 from landed.worker.store.tasks import HANDLE_QUEUE, queue_of
 
@@ -63,7 +63,7 @@ class Housekeeper(ConditionalLoop):
 
     def condition(self, parts: StatementParts) -> ColumnElement[bool]:
         """Return a SQL condition that is true if an effect is past its deadline."""
-        return exists().where(state_changes.is_expired(parts.at))
+        return exists().where(state_changes.is_expired(parts.now))
 
     async def run_once(self) -> int:
         """Run the database maintenance tasks that are due, and return how many rows changed."""
@@ -77,7 +77,9 @@ class Housekeeper(ConditionalLoop):
             await self._gauge()
             changed += await unknown_requests.sweep(self._worker_context.database)
         if self._is_due(self._erased_ms, self._worker_context.worker_settings.erase_every_s):
-            with excused():  # a sweep may be long, and each of its batches has a deadline
+            with (
+                excluding_from_round()
+            ):  # a sweep may be long, and each of its batches has a deadline
                 changed += await self._erase()
         return changed
 
@@ -91,7 +93,9 @@ class Housekeeper(ConditionalLoop):
     async def _expire(self) -> int:
         """Cancel the effects (outgoing API calls) that were not sent before their deadline."""
         worker_context = self._worker_context
-        ids = await worker_context.database.read(lambda db: state_changes.expired(db, limit=BATCH))
+        ids = await worker_context.database.read(
+            lambda db: state_changes.find_expired(db, limit=BATCH)
+        )
         expired = 0
         for effect_id in ids:
             expired += await worker_context.database.transact(
@@ -161,7 +165,8 @@ class Housekeeper(ConditionalLoop):
 
         The worker calls this again at once, until the sweep has reached its end.
         """
-        worker_context, deleted = self._worker_context, 0
+        worker_context = self._worker_context
+        deleted = 0
         while not deleted:
             batch = partial(retention.sweep, policy=self._policy, position=self._position)
             started_ms = self._now_ms()

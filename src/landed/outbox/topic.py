@@ -23,7 +23,7 @@ from landed._internal.json_values import dump_model, is_model
 from landed._internal.signing_keys import SigningKey
 from landed._internal.task_errors import InvalidOptionError
 from landed._internal.tenants import scoped_order_key
-from landed.db.types import storable
+from landed.db.types import to_storable
 from landed.outbox.publisher import PublishingSettings
 from landed.outbox.sinks import (
     AsyncSink,
@@ -35,8 +35,8 @@ from landed.outbox.sinks import (
     Sink,
 )
 from landed.worker.definitions.batches import ItemCause
-from landed.worker.definitions.registry import Destination, Registry
-from landed.worker.definitions.signatures import LimitOptions, Limits, calling_module
+from landed.worker.definitions.registry import OutboxDestination, Registry
+from landed.worker.definitions.signatures import FunctionLimits, LimitOptions, calling_module
 from landed.worker.definitions.tenants import resolve_tenant
 from landed.worker.runtime import Runtime
 from landed.worker.store import tasks
@@ -93,7 +93,8 @@ class Topic:
         options: Mapping[str, Any] | None = None,
         **limits: Unpack[LimitOptions],
     ) -> None:
-        url_or_sink, secret = unwrap_setting(url_or_sink), unwrap_setting(secret)
+        url_or_sink = unwrap_setting(url_or_sink)
+        secret = unwrap_setting(secret)
         if not re.fullmatch(r"[A-Za-z][\w.-]*", name, re.ASCII):
             raise ConfigurationError(
                 f"Outbox name {name!r} is invalid. Start with a letter, and use letters, digits, "
@@ -116,7 +117,7 @@ class Topic:
         self._on_failure = on_failure
         self._secrets = [secret] if isinstance(secret, str) else secret
         self._url = url_or_sink if isinstance(url_or_sink, str) else None
-        self._limits = Limits.parse(f"Outbox {name}", limits)
+        self._limits = FunctionLimits.parse(f"Outbox {name}", limits)
         self.sink: AsyncSink | None = None
         """Where messages go. For a URL, ``load`` sets it. Tests and development mode replace it."""
         if url_or_sink is not None and not isinstance(url_or_sink, str):
@@ -159,7 +160,7 @@ class Topic:
         """
         db, args = self._runtime.split_session(f"{self.name}.publish", args)
         message = self._encode(f"{self.name}.publish", db, *args, **kwargs)
-        return self._runtime.within(db, partial(self._store, message, None))
+        return self._runtime.run_within(db, partial(self._store, message, None))
 
     @overload
     def publish_many(self, db: AsyncSession, messages: Messages, /) -> Awaitable[list[UUID]]: ...
@@ -189,9 +190,9 @@ class Topic:
         reject_iterator(name, args[0])
         pending: list[tasks.NewTask] = []
         writes: list[Callable[[Tx], UUID]] = []
-        for index, given in enumerate(args[0]):
+        for index, item in enumerate(args[0]):
             subject = f"{name}, message {index}"
-            arguments = _name_arguments(subject, given)
+            arguments = _name_arguments(subject, item)
             with arguments.pop("cause", nullcontext()):
                 message = self._encode(subject, db, **arguments)
                 writes.append(with_item_cause(partial(self._store, message, pending)))
@@ -201,7 +202,7 @@ class Topic:
             tx.run(partial(_insert_pending, tx, pending))
             return ids
 
-        return self._runtime.within_transaction(db, store_all)
+        return self._runtime.run_within_transaction(db, store_all)
 
     def _encode(
         self, subject: str, db: Any, /, type: str, data: object, key: object = None
@@ -215,7 +216,8 @@ class Topic:
             raise TypeError(
                 f"{subject}: key must be a string, an integer or a UUID. Got {key.__class__.__name__}."
             )
-        if storable(text := f"{type}{key}") != text:
+        text = f"{type}{key}"
+        if to_storable(text) != text:
             raise TypeError(f"{subject}: type and key cannot contain a NUL or a lone surrogate.")
         try:
             body = canonical_json(_to_json(data))  # the caller may change data before the commit
@@ -227,7 +229,9 @@ class Topic:
 
     def _store(self, message: _Message, pending: list[tasks.NewTask] | None, tx: Tx) -> UUID:
         """Store a message, or append it to ``pending`` for the caller to store, and return its id."""
-        db, ids, key = tx.db, tx.cause.ids, message.key
+        db = tx.db
+        ids = tx.cause.ids
+        key = message.key
         digest = None if ids is None else db.context.content_digest(message.body)
         domain = None if key is None else f"outbox:{self.name}"
 
@@ -260,12 +264,13 @@ class Topic:
             if pending is not None and (ids is None or tx.cause.origin == LIVE):
                 pending.append(task)
                 return True
-            _insert_pending(tx, pending or [])  # they come first
+            _insert_pending(tx, pending or [])  # earlier messages are stored first
             return tasks.add_once(db, task)
 
         def store() -> UUID:
             if ids is None or digest is None:
-                add(id := db.new_id())
+                id = db.new_id()
+                add(id)
                 return id
             label = f"message {message.type} to {self.name}"
             series = message.tenant or "", key or ""
@@ -324,7 +329,7 @@ class Topic:
 
         :meta private:
         """
-        registry.destinations[self.name] = Destination(
+        registry.destinations[self.name] = OutboxDestination(
             name=self.name,
             sink=_CurrentSink(self),
             blocks_on_failure=self._on_failure == "block",
@@ -366,13 +371,13 @@ class _CurrentSink:
             await self._topic.sink.close()
 
 
-def _name_arguments(subject: str, given: Any) -> dict[str, Any]:
+def _name_arguments(subject: str, item: Any) -> dict[str, Any]:
     """Return one message of ``publish_many`` as a new dict."""
     names = ("type", "data", "key")
-    if type(given) is tuple and len(given) <= len(names):
-        arguments = dict(zip(names, given, strict=False))
-    elif type(given) is dict:
-        arguments = dict(given)
+    if type(item) is tuple and len(item) <= len(names):
+        arguments = dict(zip(names, item, strict=False))
+    elif type(item) is dict:
+        arguments = dict(item)
     else:
         raise TypeError(f"{subject}: pass a tuple such as (type, data, key), or a dict.")
     if not {"type", "data"} <= arguments.keys() <= {*names, "cause"}:
@@ -400,10 +405,10 @@ def _dump_model(value: Any) -> Any:
     name = type(value).__name__
     if not is_model(value):
         raise TypeError(f"A value of type {name} is not supported")
-    dumped, is_restored = dump_model(value)
+    document, is_restored = dump_model(value)
     if not is_restored:
         raise TypeError(
             f"A handler that takes {name} would not get these values back, as with a serialization_alias "
             'that differs from the alias. To publish them anyway, pass data.model_dump(mode="json", by_alias=True)'
         )
-    return dumped
+    return document

@@ -49,7 +49,7 @@ from landed.ops.housekeeping import Housekeeper
 from landed.outbox.sinks import Delivered, OutgoingMessage
 from landed.outbox.topic import Topic
 from landed.testing.checks import is_database_port, watch_network
-from landed.worker.dispatch.loops import Loop, shielded
+from landed.worker.dispatch.loops import Loop, run_shielded
 from landed.worker.execution.failures import FailureLogEntry
 from landed.worker.store import subscriptions
 from landed.worker.store.incidents import ALERT_QUEUE
@@ -304,7 +304,8 @@ class Harness:
                         continue
                     count += await loop.run_once()
                     if self._errors:
-                        error, self._errors = self._errors[0], []
+                        error = self._errors[0]
+                        self._errors = []
                         raise error
                 if not count:
                     return rounds > 0
@@ -321,7 +322,7 @@ class Harness:
             for effect in self._landed._resources.effects.values()
             for queue_of in (records.effect_queue, records.reconcile_queue)
         }
-        if not state_changes.expired(db, limit=1):
+        if not state_changes.find_expired(db, limit=1):
             idle.add(Housekeeper.name)
         return idle.difference(
             db.conn.scalars(select(task_rows.c.queue).where(task_rows.c.ready_at <= now_us))
@@ -483,7 +484,8 @@ class _SavepointDatabase(Database):
         self._has_roles = has_tenants
         self._conn = conn
         self._lock = asyncio.Lock()
-        self._loop, self._thread = asyncio.get_running_loop(), threading.current_thread()
+        self._loop = asyncio.get_running_loop()
+        self._thread = threading.current_thread()
 
     def for_worker(self, task_connections: int = 0) -> Database:
         del task_connections
@@ -495,7 +497,7 @@ class _SavepointDatabase(Database):
     async def transact(self, work: Work[R], **_: Unpack[Options]) -> R:
         async with self.write_lock:
             # Cancelling a statement, such as a lease renewal, would invalidate the connection.
-            return await shielded(_run(self._conn, lambda _: self.transact_sync(work)))
+            return await run_shielded(_run(self._conn, lambda _: self.transact_sync(work)))
 
     def transact_sync(self, work: Work[R], **_: Unpack[Options]) -> R:
         if threading.current_thread() is not self._thread and self._loop.is_running():
@@ -514,7 +516,8 @@ class _SavepointDatabase(Database):
         with around():
             return self.transact_sync(work)
 
-    read, read_sync = transact, transact_sync
+    read = transact
+    read_sync = transact_sync
 
 
 class _Schemas(NamedTuple):

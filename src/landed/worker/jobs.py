@@ -45,16 +45,16 @@ from landed.worker.definitions.signatures import (
     FunctionSpec,
     TaskOptions,
     changed_arguments,
-    comparable,
     list_names,
     normalize_key,
+    to_comparable,
 )
 from landed.worker.definitions.tenants import resolve_tenant
 from landed.worker.dispatch.debounce import DebounceLoop
 from landed.worker.runtime import Runtime
 from landed.worker.store import incidents, tasks
 from landed.worker.store.claims import WORKER_DIED, Claim, is_running, lock_held
-from landed.worker.transaction.derived_ids import Call
+from landed.worker.transaction.derived_ids import EnqueuedCall
 from landed.worker.transaction.sessions import Tx, reject_iterator
 
 P = ParamSpec("P")
@@ -166,14 +166,15 @@ class Task(ABC, Generic[S]):
         late execution. In both cases, the ``done`` callback receives the final result.
         """
         db, args = self._runtime.split_session(f"{self.name}.cancel", args)
-        stored, tenant = self._stored_key(*args), self._tenant("cancel", db)
+        stored = self._stored_key(*args)
+        tenant = self._tenant("cancel", db)
 
         def cancel(tx: Tx) -> bool:
             if is_cancelled := self._cancel(tx, stored, tenant):
                 tx.cause.cancelled.add((self.name, stored))
             return is_cancelled
 
-        return self._runtime.within(db, cancel)
+        return self._runtime.run_within(db, cancel)
 
     @overload
     def reschedule(
@@ -207,7 +208,7 @@ class Task(ABC, Generic[S]):
                 tx.cause.ids.record_rescheduled(self.name, stored, tenant, wait)
             return is_rescheduled
 
-        return self._runtime.within(db, reschedule)
+        return self._runtime.run_within(db, reschedule)
 
     async def get(self, key: object, /) -> S | None:
         """Return the status of the job or effect with this key, or ``None`` if there is none.
@@ -348,7 +349,8 @@ class Job(Task[JobStatus], Generic[P]):
                     f"`{spec.format_signature()}` or `{spec.format_signature('tick: datetime')}`, "
                     "without key=."
                 )
-            parameters, key = _TICK, "{tick}"
+            parameters = _TICK
+            key = "{tick}"
         self._has_key = key is not None
         super().__init__(runtime, spec, Arguments(spec.name, parameters, key))
 
@@ -413,7 +415,7 @@ class Job(Task[JobStatus], Generic[P]):
                 partial(self._add, _NewJob(tx, self.name, arguments, after_us, tenant), key)
             )
 
-        return self._runtime.within(db, enqueue)
+        return self._runtime.run_within(db, enqueue)
 
     @overload
     def later_many(self, db: AsyncSession, calls: Calls, /) -> Awaitable[list[Enqueued]]: ...
@@ -468,12 +470,13 @@ class Job(Task[JobStatus], Generic[P]):
                 raise KeyEndedError.of_keys(self.name, ended)
             return [handle for _, handle in sorted(zip(order, handles, strict=True))]
 
-        return self._runtime.within(db, enqueue)
+        return self._runtime.run_within(db, enqueue)
 
     def _encode(self, args: Sequence[Any], kwargs: dict[str, Any]) -> tuple[str, bytes]:
         """Return a call's key, which is empty without ``key=``, and its stored arguments."""
         if self.schedule is not None:
-            args, kwargs = _tick_in_utc(self.name, [*args, *kwargs.values()]), {}
+            args = _tick_in_utc(self.name, [*args, *kwargs.values()])
+            kwargs = {}
         key, document = self._arguments.encode(args, kwargs)
         return key, canonical_json(document)
 
@@ -523,7 +526,8 @@ class Job(Task[JobStatus], Generic[P]):
 
     def _reschedule(self, tx: Tx, key: str, tenant: str | None, after: timedelta) -> bool:
         _reject_running_job(tx, self.name, key, tenant)
-        stored, after_us = scoped(key, tenant), after // _MICROSECOND
+        stored = scoped(key, tenant)
+        after_us = after // _MICROSECOND
 
         def move() -> bool:
             is_moved = tasks.reschedule(tx.db, self.name, stored, after_us=after_us)
@@ -631,11 +635,12 @@ class _NewJob:
 
     def digest(self) -> bytes:
         """Return the hash by which a repeated call is recognized."""
-        return self.tx.db.context.content_digest(comparable(self.arguments))
+        return self.tx.db.context.content_digest(to_comparable(self.arguments))
 
     def add(self) -> Enqueued:
         """Create a job without a key, unless an earlier run of the same handler has created it."""
-        db, ids = self.tx.db, self.tx.cause.ids
+        db = self.tx.db
+        ids = self.tx.cause.ids
         if ids is not None:
             digest = self.digest()
             id, found = ids.enqueue(
@@ -649,7 +654,9 @@ class _NewJob:
             if (
                 found is None
                 or found.state in ("queued", "parked")
-                or not ids.replaces_cancelled(db, Call(self.name, found.key, self.arguments))
+                or not ids.replaces_cancelled(
+                    db, EnqueuedCall(self.name, found.key, self.arguments)
+                )
             ):
                 state = "pending" if found is None else _STATES[found.state]
                 if found is not None and found.state == "cancelled":
@@ -792,5 +799,5 @@ def _cancel(tx: Tx, job: str, key: str) -> bool:
             return False
         incidents.close_subjects(tx.db, ids)
         if tx.cause.ids is not None:
-            tx.cause.ids.record_cancelled(tx.db, Call(job, key, found.body))
+            tx.cause.ids.record_cancelled(tx.db, EnqueuedCall(job, key, found.body))
     return True

@@ -13,13 +13,13 @@ from landed.db.commit_guard import CommitGuard
 from landed.effects import enqueuing
 from landed.effects.call import invocation
 from landed.effects.loops import attempt_runner
-from landed.effects.loops.attempt_runner import Attempts
+from landed.effects.loops.attempt_runner import AttemptRunner
 from landed.effects.loops.reconciler import Reconciler
 from landed.effects.rules import outcomes, transitions
 from landed.effects.rules.states import Ambiguous, NotExecuted, TombstoneWritten
-from landed.effects.rules.transitions import TABLE, Trigger
+from landed.effects.rules.transitions import TABLE, EffectTrigger
 from landed.effects.store import attempts, lookups, next_step, ordering, records, state_changes
-from landed.idempotency.records import Claim
+from landed.idempotency.records import KeyClaim
 from landed.inbox import broker, catch_up, classification, provider, receipts, signatures, source
 from landed.inbox.classification import IgnoredEvent, QuarantinedEvent
 from landed.ops import releases
@@ -66,7 +66,7 @@ _ENDS: Final = "work_ends_or_has_an_incident"
     "A repeated request receives the stored response", "no key is stored", "request_commits_once"
 )
 def key_not_stored(swap: Swap) -> None:
-    swap(Claim, "complete", lambda claim, conn, _: claim.discard(conn) or True)
+    swap(KeyClaim, "complete", lambda claim, conn, _: claim.discard(conn) or True)
 
 
 @_rule(
@@ -75,7 +75,7 @@ def key_not_stored(swap: Swap) -> None:
     "only_authentic_events_are_accepted",
 )
 def signature_not_compared(swap: Swap) -> None:
-    swap(signatures, "_matching", lambda secrets, signed, values: secrets[0][0])
+    swap(signatures, "_find_hmac_key", lambda secrets, signed, values: secrets[0][0])
 
 
 @_rule("A receipt and its tasks are one transaction", "the tasks are left for later", _ENDS)
@@ -126,12 +126,12 @@ def no_incident_is_opened(swap: Swap) -> None:
 
 @_rule("A volatile field may differ in a repeat", "it is compared", "incident_is_true")
 def volatile_is_compared(swap: Swap) -> None:
-    swap(classification, "_without", lambda document, paths: document)
+    swap(classification, "_remove_paths", lambda document, paths: document)
 
 
 @_rule("Every change notice is handled", "a repeat is a duplicate", _ENDS)
 def notice_is_a_duplicate(swap: Swap) -> None:
-    swap.edit(provider.notice, "secrets.token_hex(12)", "0")
+    swap.edit(provider.to_notice, "secrets.token_hex(12)", "0")
 
 
 @_rule("The notices about one object are handled in order", "they have no key", "order_is_kept")
@@ -151,7 +151,7 @@ def tombstone_is_repeated(swap: Swap) -> None:
 
 @_rule("Catching up continues where it stopped", "it reads only the last minute", _ENDS)
 def catch_up_skips(swap: Swap) -> None:
-    swap.edit(catch_up.CatchUpLoop._begin, "range(claimed.done_s", "range(self._until_s - 60")
+    swap.edit(catch_up.CatchUpLoop._begin, "range(state.done_s", "range(self._until_s - 60")
 
 
 # --- Handlers and jobs
@@ -203,13 +203,13 @@ def wrong_tenant(swap: Swap) -> None:
 
 @_rule("A timeout is unknown, never a failure", "it counts as not executed", _ONCE)
 def timeout_is_failure(swap: Swap) -> None:
-    sent = Attempts._sent
+    sent = AttemptRunner._send
 
     async def certain(self: Any, *args: Any, **rest: Any) -> Any:
         outcome = await sent(self, *args, **rest)
         return NotExecuted() if isinstance(outcome, Ambiguous) else outcome
 
-    swap(Attempts, "_sent", certain)
+    swap(AttemptRunner, "_send", certain)
 
 
 @_rule(
@@ -255,14 +255,14 @@ def absence_is_proof(swap: Swap) -> None:
 
 @_rule("An abandoned attempt has an unknown outcome", "it is retried", _ONCE)
 def abandoned_is_retried(swap: Swap) -> None:
-    row = TABLE[Trigger.ABANDONED].replace("unknown", "retry")
-    swap(transitions, "TABLE", {**TABLE, Trigger.ABANDONED: row})
+    row = TABLE[EffectTrigger.ABANDONED].replace("unknown", "retry")
+    swap(transitions, "TABLE", {**TABLE, EffectTrigger.ABANDONED: row})
     swap(transitions, "is_unknown_outcome", lambda outcome: isinstance(outcome, Ambiguous))
 
 
 @_rule("A late success confirms its effect", "it is dropped", "response_is_not_discarded")
 def late_success_dropped(swap: Swap) -> None:
-    swap(attempts, "_apply", lambda db, effect, *rest: effect.state)
+    swap(attempts, "_apply_late_outcome", lambda db, effect, *rest: effect.state)
 
 
 @_rule(
@@ -338,7 +338,7 @@ def delivered_without_proof(swap: Swap) -> None:
     "healthy_work_is_not_delayed",
 )
 def one_message_at_a_time(swap: Swap) -> None:
-    swap.edit(Publisher.capacity, "held >= self._settings.concurrency", "held")
+    swap.edit(Publisher.capacity, "in_progress >= self._settings.concurrency", "in_progress")
 
 
 @_rule(
@@ -470,7 +470,9 @@ def ids_derived_without_a_transaction(swap: Swap) -> None:
     "outcome_is_true",
 )
 def running_job_cancelled(swap: Swap) -> None:
-    marking = tasks._marking("cancelled", lambda _: tasks.IS_TASK, last_error=tasks.PAYLOAD_TEXT)
+    marking = tasks._prepare_marking(
+        "cancelled", lambda _: tasks.IS_TASK, last_error=tasks.PAYLOAD_TEXT
+    )
     swap(tasks, "_MARK_CANCELLED", marking)
 
 
@@ -538,12 +540,12 @@ def failed_event_keeps_its_place(swap: Swap) -> None:
 
 @_rule("An unexpected 4xx waits for an operator", "it reaches done", "unexpected_rejection_is_held")
 def every_rejection_is_expected(swap: Swap) -> None:
-    swap(outcomes.Attempt, "expects_rejection", lambda self, code: True)
+    swap(outcomes.ObservedAttempt, "expects_rejection", lambda self, code: True)
 
 
 @_rule("A status in fail_on reaches done", "it is held", "unexpected_rejection_is_held")
 def listed_status_is_unexpected(swap: Swap) -> None:
-    swap(outcomes.Attempt, "expects_rejection", lambda self, code: code == "402")
+    swap(outcomes.ObservedAttempt, "expects_rejection", lambda self, code: code == "402")
 
 
 @_rule("Later done calls wait behind a held rejection", "they overtake it", "order_is_kept")

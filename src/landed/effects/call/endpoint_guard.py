@@ -43,11 +43,11 @@ class EndpointGuard:
         self._write = request, base_url
         if not self._is_enabled:
             return True
-        earlier = self._effect.unknown_endpoint
-        return earlier is None or earlier == self.compute_digest()
+        earlier_digest = self._effect.unknown_endpoint
+        return earlier_digest is None or earlier_digest == self.compute_digest()
 
     def is_failover(self, request: httpx.Request, base_url: str) -> bool:
-        """Return whether a write to another host than the API's has the earlier one's method and path."""
+        """Return whether a write to a host other than the API's has the earlier one's method and path."""
         return self._effect.unknown_endpoint == self._digest_of(request, base_url)
 
     def compute_digest(self) -> bytes | None:
@@ -65,18 +65,20 @@ class EndpointGuard:
         request, base_url = self._write
         if not base_url:
             return f"{request.method} {request.url.host}"
-        parts = _below(request, base_url).split("/")
+        parts = _relative_path(request, base_url).split("/")
         path = "/".join(part if _WORD.fullmatch(part) else HIDDEN for part in parts)
         return f"{request.method} {path[:200] or '/'}"
 
     def _digest_of(self, request: httpx.Request, base_url: str) -> bytes:
         # The query is left out, because it often has a timestamp or a signature. So is the base URL,
         # because an operator may correct it during an outage.
-        host, path = request.url.netloc.decode(), request.url.path
+        host = request.url.netloc.decode()
+        path = request.url.path
         if base_url:
-            host, path = "", _below(request, base_url)
+            host = ""
+            path = _relative_path(request, base_url)
         return self._digest(f"{self._effect.effect_id} {request.method} {host}{path}".encode())
 
 
-def _below(request: httpx.Request, base_url: str) -> str:
+def _relative_path(request: httpx.Request, base_url: str) -> str:
     return request.url.path.removeprefix(parse_url(base_url).path.rstrip("/"))

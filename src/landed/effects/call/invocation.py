@@ -22,7 +22,7 @@ from landed.effects.api import format_error
 from landed.effects.call.client import (
     RESULT_BYTES_MAX,
     ApiClient,
-    Recorder,
+    RequestRecorder,
     SyncApiClient,
     encode_result,
 )
@@ -41,7 +41,7 @@ from landed.worker.runtime import Runtime
 _LOG: Final = logging.getLogger("landed")
 
 
-def client_for(function: FunctionSpec, recorder: Recorder) -> ApiClient | SyncApiClient:
+def client_for(function: FunctionSpec, recorder: RequestRecorder) -> ApiClient | SyncApiClient:
     """Return the ``api`` argument for an effect, lookup or tombstone function."""
     # A decorator may hide an `async def`, or run a `def` in a thread.
     is_async = inspect.iscoroutinefunction(inspect.unwrap(function.function))
@@ -49,7 +49,7 @@ def client_for(function: FunctionSpec, recorder: Recorder) -> ApiClient | SyncAp
 
 
 @contextmanager
-def recording(recorder: Recorder) -> Iterator[None]:
+def recording(recorder: RequestRecorder) -> Iterator[None]:
     """Record the requests that the clients in ``recorder.via`` make in this context."""
     token = ATTEMPT.set(recorder)
     try:
@@ -84,12 +84,12 @@ async def invoke(
         ):
             return call()
 
-    returned: Any = None
+    result: Any = None
     if not function.is_async:
         # Not in a pool, which an API that hangs would fill for everyone else.
-        returned = await on_thread(call_as_tenant, name=f"landed {function.name}", on_late=on_late)
-        if not inspect.isawaitable(returned):
-            return returned
+        result = await on_thread(call_as_tenant, name=f"landed {function.name}", on_late=on_late)
+        if not inspect.isawaitable(result):
+            return result
     try:
         with (
             nullcontext() if tenant is None else runtime.application_context(),
@@ -97,10 +97,10 @@ async def invoke(
             activate_tenant(runtime.tenants, tenant),
         ):
             if function.is_async:
-                returned = call()
-            while inspect.isawaitable(returned):  # including `return api.post(...)` without `await`
-                returned = await runtime.await_in_context(returned)
-            return returned
+                result = call()
+            while inspect.isawaitable(result):  # including `return api.post(...)` without `await`
+                result = await runtime.await_in_context(result)
+            return result
     except ActivationError as e:
         if function.is_async:
             raise
@@ -110,7 +110,7 @@ async def invoke(
 def has_control_headers(contract: Contract, headers: Mapping[str, str]) -> bool:
     """Return whether a write must carry a fence or an expiry header."""
     controls = (contract.fence, contract.expiry)
-    return any(one is not None and one.header in headers for one in controls)
+    return any(control is not None and control.header in headers for control in controls)
 
 
 def encode_found(value: Any) -> bytes:
@@ -133,7 +133,8 @@ def log_error(effect: EffectView, error: BaseException, *, is_expected: bool = F
     """Log an exception, with a traceback unless it is a network or API error."""
     if isinstance(error, Rejected):
         return
-    name, key = effect.function, effect.effect_key
+    name = effect.function
+    key = effect.effect_key
     if is_expected or isinstance(error, NotSentError | httpx.HTTPError) or is_network_error(error):
         _LOG.warning("%s %s: %s", name, key, format_error(error))
     else:

@@ -1,8 +1,8 @@
 """The executor, which claims the due effects of one API and runs their attempts.
 
-After the claim, one durable transaction starts the attempts. The request is sent with no transaction
-open, and a second transaction stores the outcome. A claim only assigns the work: the effect's own row
-guards against a second attempt.
+``Executor.load`` starts the attempts of a claimed batch in one durable transaction.
+``Executor.work`` then passes each attempt to ``AttemptRunner.run``, which sends the request and
+stores the outcome. A claim only assigns the work. The effect's own row prevents a second attempt.
 """
 
 from __future__ import annotations
@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from typing import Any, Final, TypeGuard, TypeVar
+from uuid import UUID
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -21,7 +22,7 @@ from landed.db import lineage
 from landed.db.connection import AppConnection
 from landed.effects.call.host_limits import CONCURRENCY, HostLimiter
 from landed.effects.effect import Effect, find_effect
-from landed.effects.loops.attempt_runner import Attempts, describe_attempt
+from landed.effects.loops.attempt_runner import AttemptRunner, describe_attempt
 from landed.effects.loops.backoff import delays_of
 from landed.effects.registry import effects_of
 from landed.effects.rules.contracts import Contract
@@ -29,7 +30,7 @@ from landed.effects.rules.states import TERMINAL, EffectState
 from landed.effects.rules.transitions import OrderPolicy
 from landed.effects.store import attempts, ordering, restores, state_changes
 from landed.effects.store.attempts import GRACE_US, BegunAttempt
-from landed.effects.store.next_step import Step
+from landed.effects.store.next_step import NextStep
 from landed.effects.store.records import (
     EffectView,
     bound_contract,
@@ -44,8 +45,7 @@ from landed.worker.dispatch.context import WorkerContext
 from landed.worker.dispatch.dispatcher import QueueRunner
 from landed.worker.dispatch.loops import Grace
 from landed.worker.dispatch.shared_limits import Permit, RateLimit
-from landed.worker.store import claims as queue
-from landed.worker.store import incidents
+from landed.worker.store import claims, incidents
 from landed.worker.store.incidents import wait_for_key
 from landed.worker.store.pauses import scope_of
 
@@ -72,7 +72,7 @@ class AttemptToSend(Struct, frozen=True, gc=False):
     ``begun`` is the attempt that was recorded as started, or ``None`` if none could be started.
     """
 
-    claim: queue.Claim
+    claim: claims.Claim
     effect: EffectView | None
     begun: BegunAttempt | None
     contract: Contract | None
@@ -100,8 +100,10 @@ class ApiLoop(QueueRunner[W]):
         slots: int | None = None,
     ) -> None:
         effects = effects_of(worker_context.registry)
-        declared = effects.apis[api]
-        self._definitions = {one.name: one for one in effects.definitions_of(api)}
+        declared_api = effects.apis[api]
+        self._definitions = {
+            definition.name: definition for definition in effects.definitions_of(api)
+        }
         super().__init__(
             type(self).queue_of(api),
             worker_context.database,
@@ -113,19 +115,20 @@ class ApiLoop(QueueRunner[W]):
                 for name in self._definitions
             },
         )
-        most = declared.concurrency or CONCURRENCY
-        self.slots = most if slots is None else min(slots, most)
+        slots_max = declared_api.concurrency or CONCURRENCY
+        self.slots = slots_max if slots is None else min(slots, slots_max)
         # Functions come first, so that one at its own limit takes no slot of the API.
         limits = {
-            scope_of("function", name): one.limits.concurrency
-            for name, one in self._definitions.items()
+            scope_of("function", name): definition.limits.concurrency
+            for name, definition in self._definitions.items()
         }
-        scope, rate = scope_of("api", api), declared.rate_limit
+        scope = scope_of("api", api)
+        rate = declared_api.rate_limit
         if any(definition.api is not None for definition in self._definitions.values()):
-            limits[scope] = declared.concurrency
+            limits[scope] = declared_api.concurrency
         self._attempt_limits = self.create_limits(limits)
         self._rate = None if rate is None else RateLimit(self.database, scope, rate)
-        shared = self._attempt_limits.by_scope.get(scope)
+        shared_limit = self._attempt_limits.by_scope.get(scope)
         self._worker_context = worker_context
         self._is_stopping = False
         self._timeout_max_s = max(
@@ -134,14 +137,14 @@ class ApiLoop(QueueRunner[W]):
         )
         """The longest timeout so far. A stored effect keeps that of the release that enqueued it."""
         self._hosts = hosts
-        self._attempts = Attempts(
-            worker_context, hosts, None if shared is None else shared.move, self._rate
+        self._runner = AttemptRunner(
+            worker_context, hosts, None if shared_limit is None else shared_limit.move, self._rate
         )
 
     def set_stopping(self, *, is_stopping: bool) -> None:
         """Set whether the worker is shutting down, and so stores each outcome at once."""
         self._is_stopping = is_stopping
-        self._attempts.set_stopping(is_stopping=is_stopping)
+        self._runner.set_stopping(is_stopping=is_stopping)
         if self._rate is not None:
             self._rate.is_stopping = is_stopping
 
@@ -171,9 +174,9 @@ class ApiLoop(QueueRunner[W]):
             await self.database.transact(partial(attempts.record_shutdown, begun=begun))
 
     def _find_call(self, item: W) -> BegunAttempt | None:
-        return self._attempts.calling.get(self.claims_of(item)[0].task_id)
+        return self._runner.running_calls.get(self.claims_of(item)[0].task_id)
 
-    def _awaits_restore(self) -> bool:
+    def _is_awaiting_restore(self) -> bool:
         """Return whether a detected restore waits for an operator."""
         return lineage.last_sighting(self.database.context).is_paused
 
@@ -194,29 +197,30 @@ class Executor(ApiLoop[AttemptToSend]):
         super().__init__(worker_context, api, hosts, slots=slots)
         self.limits = self._attempt_limits
         self._total_max = self.slots * HOSTS_MAX if slots is None else slots
-        declared = effects_of(worker_context.registry).apis[api]
-        self._takes_turns = bool(declared.rate_limit or declared.concurrency)
+        declared_api = effects_of(worker_context.registry).apis[api]
+        self._is_round_robin = bool(declared_api.rate_limit or declared_api.concurrency)
         self._turns_by_start: dict[str, int] = {}
         """The place of each function in the order of their last starts, from 1."""
         hosts.on_moved = lambda: self.on_capacity()  # noqa: PLW0108  # replaced later
 
-    def capacity(self) -> queue.ClaimRequest:
+    def capacity(self) -> claims.ClaimRequest:
         """Return how many effects this worker may dequeue now without exceeding its limits.
 
         Both the concurrency limits and the API's rate limit apply.
         """
-        if self._awaits_restore():
-            return queue.ClaimRequest(limit=0)
+        if self._is_awaiting_restore():
+            return claims.ClaimRequest(limit=0)
         limiter = self._hosts
         free = min(self.slots + limiter.elsewhere, self._total_max) - self.held.total()
         limit = limiter.available(min(free, BATCH_MAX))
         if self._rate is not None:
             limit = min(limit, self._rate.room())
-        # Under a limit, a claim may be for one effect. The oldest would always be that of a backlog.
-        behind: Mapping[str, int] = self._turns_by_start
+        # Under a limit, a claim may be for only one effect. Ordered by age alone, it would always
+        # go to the function with a backlog, so the functions take turns.
+        priorities: Mapping[str, int] = self._turns_by_start
         if limiter.is_open:  # the probe goes to the function that has failed least
-            behind = limiter.failures_by_type
-        return queue.ClaimRequest(limit=limit, default_limit=limit, held=behind)
+            priorities = limiter.failures_by_type
+        return claims.ClaimRequest(limit=limit, default_limit=limit, held=priorities)
 
     def paused_for_s(self) -> float | None:
         """Return the seconds until the API may be called again, or ``None`` if it may be now.
@@ -224,9 +228,11 @@ class Executor(ApiLoop[AttemptToSend]):
         Calls are paused by the API's rate limit, or by the circuit breaker after repeated
         failures.
         """
-        return self._hosts.paused_for_s() or (None if self._rate is None else self._rate.wait_s())
+        if pause_s := self._hosts.paused_for_s():
+            return pause_s
+        return None if self._rate is None else self._rate.wait_s()
 
-    async def load(self, claims: Sequence[queue.Claim]) -> Sequence[AttemptToSend]:
+    async def load(self, batch: Sequence[claims.Claim]) -> Sequence[AttemptToSend]:
         """Record the start of an attempt for each dequeued effect, and return the effects to send.
 
         Rate limit capacity is reserved first, so that a started attempt can be sent immediately.
@@ -235,128 +241,142 @@ class Executor(ApiLoop[AttemptToSend]):
             StorageError: The transaction failed, or may not have committed. Nothing is sent.
         """
         turns = self._turns_by_start
-        claims = sorted(claims, key=lambda claim: turns.get(claim.function, 0))
-        permit = None if self._rate is None else await self._rate.take(len(claims))
-        taken = self._hosts.take_some(len(claims) if permit is None else permit.calls)
-        if self._takes_turns:
-            latest = dict.fromkeys(claim.function for claim in claims[:taken])
-            names = [*(name for name in turns if name not in latest), *latest]
-            self._turns_by_start = {name: place for place, name in enumerate(names, 1)}
+        batch = sorted(batch, key=lambda claim: turns.get(claim.function, 0))
+        permit = None if self._rate is None else await self._rate.take(len(batch))
+        reserved_calls = self._hosts.reserve_up_to(len(batch) if permit is None else permit.calls)
+        if self._is_round_robin:
+            self._move_to_back(turns, batch[:reserved_calls])
         started_ms = self._worker_context.database.monotonic_ms()
-        made: list[AttemptToSend] = []
-        permitted = 0
+        items: list[AttemptToSend] = []
+        permitted_calls = 0
 
         def begin(db: AppConnection) -> None:
             # Resends or other workers may have used up the capacity that was free at the claim.
-            queue.release(db.conn, claims[taken:])
-            made[:] = self._begun(db, claims[:taken], started_ms) if taken else ()
+            claims.release(db.conn, batch[reserved_calls:])
+            if reserved_calls:
+                items[:] = self._begin_attempts(db, batch[:reserved_calls], started_ms)
 
         try:
             await self.database.transact(begin, by_key=True)
-            begun = [one for one in made if one.begun is not None]
-            if begun:
+            begun_items = [item for item in items if item.begun is not None]
+            if begun_items:
                 self._worker_context.crash_point("after_attempt_commit")
-            permitted = await self._attempts.confirm(permit, len(begun))
+            permitted_calls = await self._runner.confirm_permit(permit, len(begun_items))
         except StorageError as e:
-            self._withdraw(() if e.is_outcome_known else made)
+            if not e.is_outcome_known:
+                self._withdraw(items)
             raise
         finally:
-            self._hosts.release(taken - permitted)
-        late = begun[permitted:]  # the start took so long that another worker has their calls
-        self._withdraw(late)
-        return (
-            made
-            if permit is None
-            else [replace(one, permit=permit) for one in made if one not in late]
-        )
+            self._hosts.release(reserved_calls - permitted_calls)
+        # If the commit was slow, the rate limit may have given these calls to another worker.
+        late_items = begun_items[permitted_calls:]
+        self._withdraw(late_items)
+        if permit is None:
+            return items
+        return [replace(item, permit=permit) for item in items if item not in late_items]
 
-    def _withdraw(self, made: Sequence[AttemptToSend]) -> None:
-        for one in made:
-            if one.begun is not None and one.contract is not None:
-                self._attempts.withdraw_later(one.begun, one.contract)
+    def _move_to_back(self, turns: Mapping[str, int], batch: Sequence[claims.Claim]) -> None:
+        """Give the functions of ``batch`` the last turns, because they are starting now."""
+        starting_names = dict.fromkeys(claim.function for claim in batch)
+        waiting_names = [name for name in turns if name not in starting_names]
+        names = [*waiting_names, *starting_names]
+        self._turns_by_start = {name: place for place, name in enumerate(names, 1)}
 
-    def claims_of(self, item: AttemptToSend) -> Sequence[queue.Claim]:
+    def _withdraw(self, items: Sequence[AttemptToSend]) -> None:
+        for item in items:
+            if item.begun is not None and item.contract is not None:
+                self._runner.withdraw_later(item.begun, item.contract)
+
+    def claims_of(self, item: AttemptToSend) -> Sequence[claims.Claim]:
         """Return the lease of an effect, as a sequence of one."""
         return [item.claim]
 
-    async def work(self, attempt: AttemptToSend) -> None:
+    async def work(self, item: AttemptToSend) -> None:
         """Execute one effect and store its outcome.
 
         If no attempt could be started, reschedule it instead.
         """
-        worker_context, effect = self._worker_context, attempt.effect
+        worker_context = self._worker_context
+        effect = item.effect
         if effect is None:
-            await worker_context.database.transact(
-                lambda db: queue.finish(db.conn, [attempt.claim])
-            )
+            await worker_context.database.transact(lambda db: claims.finish(db.conn, [item.claim]))
             return
-        if attempt.contract is None or attempt.definition is None:
+        if item.contract is None or item.definition is None:
             worker_context.on_event(
                 "effect.undeclared", {"api": effect.api, "type": effect.function}
             )
             await worker_context.database.transact(
-                lambda db: self._postpone(db, attempt.claim, effect)
+                lambda db: self._postpone(db, item.claim, effect)
             )
             return
-        if attempt.begun is None:
-            await worker_context.database.transact(lambda db: self._reschedule(db, attempt, effect))
+        if item.begun is None:
+            await worker_context.database.transact(lambda db: self._reschedule(db, item, effect))
             return
-        self._timeout_max_s = max(self._timeout_max_s, to_seconds(attempt.contract.timeout))
-        await self._attempts.finish(
-            attempt.begun,
-            attempt.contract,
-            attempt.definition,
-            attempt.permit,
-            started_ms=attempt.started_ms,
+        self._timeout_max_s = max(self._timeout_max_s, to_seconds(item.contract.timeout))
+        await self._runner.run(
+            item.begun,
+            item.contract,
+            item.definition,
+            item.permit,
+            started_ms=item.started_ms,
         )
 
-    def _begun(
-        self, db: AppConnection, claims: Sequence[queue.Claim], started_ms: float
+    def _begin_attempts(
+        self, db: AppConnection, batch: Sequence[claims.Claim], started_ms: float
     ) -> list[AttemptToSend]:
         """Record the start of an attempt for each dequeued effect that is ready to be sent."""
         worker_context = self._worker_context
-        limited = list(filter(self.limits.apply_to, claims)) if self.limits.by_scope else []
-        slotless = {one.task_id for one in limited} - lock_leased(db, limited) if limited else ()
-        found = claimed_views(db, claims)
+        slotless_ids = self._find_slotless(db, batch)
+        effects = claimed_views(db, batch)
         worker_context.crash_point("after_effect_claim")
-        made = {
-            one.task_id: self._inspect(db, one, found.get(one.task_id), started_ms)
-            for one in claims
+        items = {
+            claim.task_id: self._inspect(db, claim, effects.get(claim.task_id), started_ms)
+            for claim in batch
         }
-        ready = [
-            (one, one.effect, one.contract)
-            for one in _newest(list(made.values()))
-            if one.effect is not None
-            and one.contract is not None
-            and one.definition is not None
-            and one.mismatch is None
-            and not one.is_host_blocked
-            and one.claim.task_id not in slotless
-            and not isinstance(one.effect.payload, UnreadablePayload)
-            and not ordering.is_overtaken(db.conn, one.effect, one.contract)
-        ]
-        begun = attempts.begin_all(
-            db, [(effect, contract) for _, effect, contract in ready], worker=worker_context.worker
-        )
-        for (one, _, _), attempt in zip(ready, begun, strict=True):
+        ready_items: list[AttemptToSend] = []
+        to_begin: list[tuple[EffectView, Contract]] = []
+        for item in _drop_superseded(list(items.values())):
+            if item.effect is None or item.contract is None or item.definition is None:
+                continue
+            if item.mismatch is not None or item.is_host_blocked:
+                continue
+            if item.claim.task_id in slotless_ids:
+                continue
+            if isinstance(item.effect.payload, UnreadablePayload):
+                continue
+            if ordering.is_overtaken(db.conn, item.effect, item.contract):
+                continue
+            ready_items.append(item)
+            to_begin.append((item.effect, item.contract))
+        begun = attempts.begin_all(db, to_begin, worker=worker_context.worker)
+        for item, attempt in zip(ready_items, begun, strict=True):
             if isinstance(attempt, BegunAttempt):
-                made[one.claim.task_id] = replace(one, begun=attempt)
+                items[item.claim.task_id] = replace(item, begun=attempt)
         # Close incidents about a missing encryption key, the only kind that precedes a first
         # attempt.
-        waited = [
-            one.effect.effect_id
-            for one, _, _ in ready
-            if one.effect is not None and one.claim.claims > 1 and one.effect.attempt_no == 0
+        postponed_ids = [
+            item.effect.effect_id
+            for item in ready_items
+            if item.effect is not None and item.claim.claims > 1 and item.effect.attempt_no == 0
         ]
-        incidents.close_subjects(db, waited)
-        retried = [effect.effect_id for _, effect, _ in ready if effect.attempt_no > 0]
-        incidents.close_subjects(db, retried, only=MISMATCH)
-        if any(one.begun is not None for one in made.values()):
+        incidents.close_subjects(db, postponed_ids)
+        retried_ids = [effect.effect_id for effect, _ in to_begin if effect.attempt_no > 0]
+        incidents.close_subjects(db, retried_ids, only=MISMATCH)
+        if any(item.begun is not None for item in items.values()):
             worker_context.crash_point("before_attempt_commit")
-        return list(made.values())
+        return list(items.values())
+
+    def _find_slotless(self, db: AppConnection, batch: Sequence[claims.Claim]) -> set[UUID]:
+        """Lock the claims that need a concurrency slot, and return those that have lost their lease."""
+        if not self.limits.by_scope:
+            return set()
+        limited_claims = [claim for claim in batch if self.limits.apply_to(claim)]
+        if not limited_claims:
+            return set()
+        return {claim.task_id for claim in limited_claims} - lock_leased(db, limited_claims)
 
     def _inspect(
-        self, db: AppConnection, claim: queue.Claim, effect: EffectView | None, started_ms: float
+        self, db: AppConnection, claim: claims.Claim, effect: EffectView | None, started_ms: float
     ) -> AttemptToSend:
         """Load the data needed to send an effect, and check whether it can be sent."""
         if effect is None:
@@ -373,71 +393,76 @@ class Executor(ApiLoop[AttemptToSend]):
             is_host_blocked=self._hosts.is_host_blocked(effect.effect_id),
         )
 
-    def _postpone(self, db: AppConnection, claim: queue.Claim, seen: EffectView) -> None:
+    def _postpone(self, db: AppConnection, claim: claims.Claim, loaded_effect: EffectView) -> None:
         """Requeue an effect that has no ``@landed.effect`` definition in this process.
 
         During a deploy, a worker with another release of the application may be able to run it.
         Open an incident if the effect keeps being requeued.
         """
-        effect = view(db.conn, seen.effect_id)
+        effect = view(db.conn, loaded_effect.effect_id)
         if effect is None or effect.state in TERMINAL:
-            queue.finish(db.conn, [claim])
+            claims.finish(db.conn, [claim])
             return
-        if self._retry_soon(db, claim) and claim.claims - effect.attempt_no > UNDECLARED_CLAIMS:
+        is_requeued = self._retry_soon(db, claim)
+        if is_requeued and claim.claims - effect.attempt_no > UNDECLARED_CLAIMS:
             report_undeclared(db, effect)
 
-    def _retry_soon(self, db: AppConnection, claim: queue.Claim) -> bool:
+    def _retry_soon(self, db: AppConnection, claim: claims.Claim) -> bool:
         # The first delays are short: during a rolling deploy, the other release can execute it.
         longest_us = min(WAIT_US << min(claim.claims - 1, 32), UNDECLARED_US)
         delay_us = self._worker_context.rng.randint(longest_us // 2, longest_us)
-        return queue.requeue(db, claim, delay_us=delay_us)
+        return claims.requeue(db, claim, delay_us=delay_us)
 
-    def _reschedule(self, db: AppConnection, attempt: AttemptToSend, seen: EffectView) -> None:
+    def _reschedule(
+        self, db: AppConnection, item: AttemptToSend, loaded_effect: EffectView
+    ) -> None:
         """Requeue an effect whose attempt could not start, with a delay that suits the reason.
 
         If the effect has finished or has run out of retries, remove it from the queue instead.
         """
-        worker_context, claim = self._worker_context, attempt.claim
-        effect, contract = view(db.conn, seen.effect_id), attempt.contract
+        worker_context = self._worker_context
+        claim = item.claim
+        effect = view(db.conn, loaded_effect.effect_id)
+        contract = item.contract
         assert contract is not None, "an effect without a contract is postponed"
         if effect is None or effect.state in TERMINAL or effect.state is EffectState.PARKED:
-            queue.finish(db.conn, [claim])
+            claims.finish(db.conn, [claim])
             return
         if _sleep_behind_older(db, claim, effect, contract):
             return
         if lineage.is_sending_blocked(db):
-            queue.requeue(db, claim, delay_us=WAIT_US)
+            claims.requeue(db, claim, delay_us=WAIT_US)
             return
         now_us = db.now_us()
         effect = restores.recheck(db, effect, contract)
         step = state_changes.step_of(db, effect, contract, now_us)
-        if step in (Step.CANCEL, Step.PARK):
+        if step in (NextStep.CANCEL, NextStep.PARK):
             state_changes.schedule(
                 db, effect.effect_id, contract, delays_of(worker_context, effect)
             )
-        elif step is Step.AWAIT_ATTEMPT:
+        elif step is NextStep.AWAIT_ATTEMPT:
             # The schedule is updated when the open attempt ends or is recovered.
             until_us = max(0, (effect.send_deadline or now_us) - now_us) + GRACE_US
-            queue.requeue(db, claim, delay_us=until_us, keep_expired_leases=True)
-        elif step is not Step.SEND:
-            queue.requeue(db, claim, delay_us=0, queue=reconcile_queue(effect.api))
+            claims.requeue(db, claim, delay_us=until_us, keep_expired_leases=True)
+        elif step is not NextStep.SEND:
+            claims.requeue(db, claim, delay_us=0, queue=reconcile_queue(effect.api))
         elif effect.not_before is not None and effect.not_before > now_us:
-            queue.requeue(db, claim, delay_us=effect.not_before - now_us)
+            claims.requeue(db, claim, delay_us=effect.not_before - now_us)
         elif isinstance(effect.payload, UnreadablePayload):
             wait_for_key(db, claim, effect.payload.why)
-        elif attempt.mismatch is not None or attempt.is_host_blocked:
-            if attempt.mismatch is not None:
+        elif item.mismatch is not None or item.is_host_blocked:
+            if item.mismatch is not None:
                 cause = incidents.cause_digest(MISMATCH, effect.api, effect.function)
                 state_changes.open_incident(
-                    db, effect, MISMATCH, attempt.mismatch, severity="warning", cause=cause
+                    db, effect, MISMATCH, item.mismatch, severity="warning", cause=cause
                 )
             self._retry_soon(db, claim)
         else:
-            queue.requeue(db, claim, delay_us=WAIT_US)
+            claims.requeue(db, claim, delay_us=WAIT_US)
 
 
 def _sleep_behind_older(
-    db: AppConnection, claim: queue.Claim, effect: EffectView, contract: Contract
+    db: AppConnection, claim: claims.Claim, effect: EffectView, contract: Contract
 ) -> bool:
     """If an effect must wait for an older one, leave it in the queue until that one wakes it."""
     is_waiting = effect.state in (EffectState.PENDING, EffectState.RETRY)
@@ -446,9 +471,9 @@ def _sleep_behind_older(
     older = list(ordering.lock_older(db.conn, effect, limit=1))
     if not older:
         return False
-    queue.requeue(db, claim, delay_us=None)
+    claims.requeue(db, claim, delay_us=None)
     if contract.tombstone is not None and views(db.conn, older)[0].state is EffectState.UNKNOWN:
-        queue.make_due(db, older)  # a tombstone may now end it
+        claims.make_due(db, older)  # a tombstone may now end it
     return True
 
 
@@ -472,21 +497,23 @@ def mismatch_of(effect: EffectView, definition: Effect[Any] | None) -> str | Non
     return None if payload is None else definition.mismatch(payload)
 
 
-def _newest(made: Sequence[AttemptToSend]) -> list[AttemptToSend]:
+def _drop_superseded(items: Sequence[AttemptToSend]) -> list[AttemptToSend]:
     """Filter a batch of effects, dropping each one that has a newer version in the batch.
 
     This applies only to effects with ``latest_wins=True`` and the same ``order_by`` value.
     """
-    newest: dict[tuple[str | None, str | None], int] = {}
-    for one in made:
-        if _is_latest_wins(one.effect):
-            order_key = (one.effect.order_domain, one.effect.order_key)
-            newest[order_key] = max(newest.get(order_key, 0), one.effect.version or 0)
+    newest_versions: dict[tuple[str | None, str | None], int] = {}
+    for item in items:
+        if _is_latest_wins(item.effect):
+            order_key = (item.effect.order_domain, item.effect.order_key)
+            newest_versions[order_key] = max(
+                newest_versions.get(order_key, 0), item.effect.version or 0
+            )
     return [
-        one
-        for one in made
-        if not _is_latest_wins(one.effect)
-        or one.effect.version == newest[one.effect.order_domain, one.effect.order_key]
+        item
+        for item in items
+        if not _is_latest_wins(item.effect)
+        or item.effect.version == newest_versions[item.effect.order_domain, item.effect.order_key]
     ]
 
 

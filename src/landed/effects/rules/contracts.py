@@ -48,19 +48,20 @@ StoredErrors = Literal["none", "after_execution_began", "all"]
 Ambiguity = Literal["manual", "duplicates_tolerated"]
 
 
-def _check_words(part: object, **literals: object) -> None:
+def _check_literals(part: object, **literals: object) -> None:
     """Reject a misspelled option, which would otherwise count as a guarantee."""
     for name, literal in literals.items():
-        value, words = getattr(part, name), get_args(literal)
+        value = getattr(part, name)
+        choices = get_args(literal)
         is_optional = literal in (PayloadEquality, StoredErrors)
-        if value not in words and not (value is None and is_optional):
-            raise ConfigurationError(f"{name} must be one of {words}, not {value!r}.")
+        if value not in choices and not (value is None and is_optional):
+            raise ConfigurationError(f"{name} must be one of {choices}, not {value!r}.")
 
 
 def _store_statuses(part: object, name: str) -> None:
     """Validate a field with HTTP status codes, and replace it with a tuple of plain integers."""
-    given = getattr(part, name)
-    statuses = [given] if isinstance(given, str | int) else list(given)
+    value = getattr(part, name)
+    statuses = [value] if isinstance(value, str | int) else list(value)
     for status in statuses:
         if not isinstance(status, int) or not 100 <= status <= 999:
             raise ConfigurationError(
@@ -101,7 +102,7 @@ class KeySupport:
     max_length: int = 255
 
     def __post_init__(self) -> None:
-        _check_words(self, same_key=SameKey, payload_equality=PayloadEquality)
+        _check_literals(self, same_key=SameKey, payload_equality=PayloadEquality)
         store_seconds(self, "retention", minimum=POSITIVE, is_optional=True)
 
 
@@ -130,7 +131,7 @@ class Lookup:
     """
 
     def __post_init__(self) -> None:
-        _check_words(self, absence=Finality)
+        _check_literals(self, absence=Finality)
         store_seconds(self, "lag", is_optional=True)
         store_seconds(self, "quiescence", is_optional=True)
 
@@ -285,7 +286,7 @@ class Contract:
     """Why ``ambiguity`` is acceptable. Documentation that ``landed doctor`` shows."""
 
     def __post_init__(self) -> None:
-        _check_words(self, stores_errors=StoredErrors, ambiguity=Ambiguity)
+        _check_literals(self, stores_errors=StoredErrors, ambiguity=Ambiguity)
         store_seconds(self, "timeout", minimum=POSITIVE)
         store_seconds(self, "retry_window", minimum=POSITIVE)
 
@@ -308,7 +309,10 @@ class Contract:
                 "is supported."
             )
         statuses = document["statuses"]
-        expiry, fence, lookup = document["expiry"], document["fence"], document["lookup"]
+        expiry = document["expiry"]
+        fence = document["fence"]
+        lookup = document["lookup"]
+        absence: Finality = "expiry" if expiry else "none"
         return cls(
             source=source,
             key=KeySupport(
@@ -332,9 +336,7 @@ class Contract:
             ),
             # Under `run`, a resend recovers. Under `once`, it is harmless and gets a 500 again.
             stores_errors="none",
-            lookup=None
-            if lookup is None
-            else Lookup(lag=0.0, absence="expiry" if expiry else "none"),
+            lookup=None if lookup is None else Lookup(lag=0.0, absence=absence),
             fence=None
             if fence is None
             else Fence(
@@ -369,7 +371,8 @@ class Contract:
 
         A guarantee that the contract omits is shown as ``not recorded``.
         """
-        key, lookup = self.key, self.lookup
+        key = self.key
+        lookup = self.lookup
         values = {
             "source": self.source,
             "key scope": key and key.scope,
@@ -449,7 +452,7 @@ class Contract:
 @lru_cache(maxsize=256)
 def _declaration(contract: Contract) -> bytes:
     # Cached: the default contract lists 200 status codes, and effects of one API share it.
-    return canonical_json(_plain(asdict(contract)))
+    return canonical_json(_to_json(asdict(contract)))
 
 
 def contract_of(declaration: bytes) -> Contract:
@@ -467,8 +470,8 @@ def contract_of(declaration: bytes) -> Contract:
     fields = dict(document)
     for name, part in _PARTS.items():
         if fields.get(name) is not None:
-            fields[name] = _rebuilt(part, fields[name])
-    contract: Contract = _rebuilt(Contract, fields)
+            fields[name] = _rebuild(part, fields[name])
+    contract: Contract = _rebuild(Contract, fields)
     return contract
 
 
@@ -484,9 +487,9 @@ _PARTS: Final[Mapping[str, type]] = MappingProxyType(
 )
 
 
-def _rebuilt(part: type, stored: Any) -> Any:
-    known = {declared.name for declared in dataclasses.fields(part)}
-    return part(**{name: value for name, value in stored.items() if name in known})
+def _rebuild(part: type, stored: Any) -> Any:
+    field_names = {part_field.name for part_field in dataclasses.fields(part)}
+    return part(**{name: value for name, value in stored.items() if name in field_names})
 
 
 _KEY_LENGTH: Final = 36
@@ -503,7 +506,7 @@ def resend_margin_s(contract: Contract) -> float:
 
 
 def withdrawn_guarantees(stored: Contract, current: Contract) -> dict[str, Any]:
-    """Return the changes to ``stored`` that leave only the reasons for a resend that both give."""
+    """Return the changes to ``stored`` that keep only the guarantees that ``current`` also gives."""
     fields: dict[str, Any] = {}
     if current.ambiguity == "manual" and stored.ambiguity != "manual":
         fields |= {"ambiguity": "manual", "ambiguity_reason": ""}
@@ -516,8 +519,10 @@ def withdrawn_guarantees(stored: Contract, current: Contract) -> dict[str, Any]:
         ):
             fields["key"] = replace(stored.key, same_key="unsafe")
         else:
-            both = (stored, stored.key), (current, current.key)
-            retention_s = min(to_seconds(key.retention or one.retry_window) for one, key in both)
+            retention_s = min(
+                to_seconds(stored.key.retention or stored.retry_window),
+                to_seconds(current.key.retention or current.retry_window),
+            )
             fields["key"] = replace(stored.key, retention=retention_s)
     if stored.statuses.not_executed != current.statuses.not_executed:
         codes = set(stored.statuses.not_executed) & set(current.statuses.not_executed)
@@ -543,16 +548,16 @@ def check_contract(contract: Contract, *, api: str) -> tuple[str, ...]:
     Raises:
         ConfigurationError: The contract is inconsistent, or a field is out of range.
     """
-    for sentence in _faults(contract):
-        raise ConfigurationError(f"The contract of {api} is invalid: {sentence}")
-    return tuple(_warnings(contract))
+    if faults := _list_faults(contract):
+        raise ConfigurationError(f"The contract of {api} is invalid: {faults[0]}")
+    return tuple(_list_warnings(contract))
 
 
-def _faults(contract: Contract) -> list[str]:
+def _list_faults(contract: Contract) -> list[str]:
     faults = []
     can_resolve = contract.lookup or contract.tombstone
-    states_ambiguity = contract.ambiguity != "manual" or contract.ambiguity_reason
-    if not contract.is_same_key_safe and not can_resolve and not states_ambiguity:
+    declares_ambiguity = contract.ambiguity != "manual" or contract.ambiguity_reason
+    if not contract.is_same_key_safe and not can_resolve and not declares_ambiguity:
         faults.append(
             "the API does not deduplicate, and no lookup or tombstone can resolve an unknown "
             "outcome. Set ambiguity and ambiguity_reason"
@@ -595,12 +600,14 @@ def _faults(contract: Contract) -> list[str]:
         and contract.lookup.quiescence is None
     ):
         faults.append('absence="quiescence" needs a time bound. Set lookup.quiescence')
-    return [*faults, *_unusable_fields(contract)]
+    return [*faults, *_iter_field_faults(contract)]
 
 
-def _unusable_fields(contract: Contract) -> Iterator[str]:
+def _iter_field_faults(contract: Contract) -> Iterator[str]:
     """Yield an error message for each contract field that is out of range or inconsistent."""
-    key, lookup, statuses = contract.key, contract.lookup, contract.statuses
+    key = contract.key
+    lookup = contract.lookup
+    statuses = contract.statuses
     for name, value in (
         ("concurrency", contract.concurrency),
         ("rate_limit", contract.rate_limit),
@@ -614,7 +621,8 @@ def _unusable_fields(contract: Contract) -> Iterator[str]:
             key.format.isascii() and key.format.isprintable()
         ):
             yield f"key.format={key.format!r} must be printable ASCII that contains {{key}} once"
-        if key.max_length < (length := _KEY_LENGTH + len(key.format.replace("{key}", ""))):
+        length = _KEY_LENGTH + len(key.format.replace("{key}", ""))
+        if key.max_length < length:
             yield f"key.max_length={key.max_length} is too short. Idempotency keys have {length} characters"
     meanings = {name: set(getattr(statuses, name)) for name in _STATUS_LISTS}
     for first, second in combinations(_STATUS_LISTS, 2):
@@ -631,7 +639,7 @@ def _unusable_fields(contract: Contract) -> Iterator[str]:
         yield 'lookup.quiescence has no effect without absence="quiescence"'
 
 
-def _warnings(contract: Contract) -> list[str]:
+def _list_warnings(contract: Contract) -> list[str]:
     warnings = []
     if contract.key is not None and contract.key.retention is None:
         warnings.append("the retention period of idempotency keys is not known")
@@ -642,11 +650,11 @@ def _warnings(contract: Contract) -> list[str]:
     return warnings
 
 
-def _plain(value: object) -> Json:
+def _to_json(value: object) -> Json:
     if isinstance(value, dict):
-        return {str(name): _plain(item) for name, item in value.items()}
+        return {str(name): _to_json(item) for name, item in value.items()}
     if isinstance(value, list | tuple):
-        return [_plain(item) for item in value]
+        return [_to_json(item) for item in value]
     if value is None or isinstance(value, bool | int | float | str):
         return str(value) if isinstance(value, StrEnum) else value
     raise TypeError(f"A contract cannot contain a value of type {type(value).__name__}.")
@@ -673,8 +681,10 @@ def idempotency_key(
         effect_key: The application's own key for the effect, such as an order id.
         tenant: The effect's tenant, if the application has tenants.
     """
-    parts = (installation, api, function, effect_key, *([tenant] if tenant else []))
-    return _made_of(digest_parts(b"landed-effect-1", *(part.encode() for part in parts)))
+    parts = [installation, api, function, effect_key]
+    if tenant:
+        parts.append(tenant)
+    return _uuid_from_digest(digest_parts(b"landed-effect-1", *(part.encode() for part in parts)))
 
 
 def key_after(rejected: UUID) -> UUID:
@@ -682,15 +692,15 @@ def key_after(rejected: UUID) -> UUID:
 
     With the old key, the API might only replay its rejection.
     """
-    return _made_of(digest_parts(b"landed-effect-again-1", rejected.bytes))
+    return _uuid_from_digest(digest_parts(b"landed-effect-again-1", rejected.bytes))
 
 
 def key_in_epoch(key: UUID, epoch: str) -> UUID:
     """Derive the idempotency key to send for an effect that was enqueued after a restore."""
-    return _made_of(digest_parts(b"landed-effect-restored-1", key.bytes, epoch.encode()))
+    return _uuid_from_digest(digest_parts(b"landed-effect-restored-1", key.bytes, epoch.encode()))
 
 
-def _made_of(digest: bytes) -> UUID:
+def _uuid_from_digest(digest: bytes) -> UUID:
     number = int.from_bytes(digest[:16], "big")
     # Set the RFC 9562 version (8, custom) and variant. UUID() accepts version 8 only from 3.14.
     number = number & ~(0xF << 76) | 8 << 76

@@ -41,13 +41,13 @@ from landed.db.statements import (
     ID,
     NUMBER,
     TEXT,
-    Each,
+    BulkStatement,
     StatementParts,
     Values,
     sql_literals,
 )
 from landed.db.tables import attempts, effects
-from landed.db.types import PAYLOAD, PAYLOAD_TEXT, bind_to_row, storable
+from landed.db.types import PAYLOAD, PAYLOAD_TEXT, bind_to_row, to_storable
 from landed.effects.rules.contracts import Contract
 from landed.effects.rules.states import (
     TERMINAL,
@@ -67,13 +67,13 @@ from landed.effects.rules.states import (
 )
 from landed.effects.rules.transitions import (
     EffectSituation,
+    EffectTrigger,
     LateMove,
     OrderPolicy,
     TransitionKind,
-    Trigger,
     decide,
+    decide_late,
     first_unknown_after,
-    late,
     late_target,
     reason_of,
     resend_limit_us,
@@ -82,7 +82,7 @@ from landed.effects.rules.transitions import (
     weakest,
 )
 from landed.effects.store import restores, state_changes
-from landed.effects.store.records import EffectView, is_not_terminal, moved, view, views
+from landed.effects.store.records import EffectView, is_not_terminal, try_transition, view, views
 from landed.worker.store.subscriptions import effect_topic, select_subscribers
 
 _LOG: Final = logging.getLogger("landed")
@@ -125,7 +125,7 @@ def _sanitize_field(name: str, value: Any) -> Any:
         return None if math.isnan(seconds) else min(max(0.0, seconds), RETRY_AFTER_S_MAX)
     if name == "detail":
         return prepare_error(str(value))
-    return value if name in ("finality", "halt") else storable(str(value))
+    return value if name in ("finality", "halt") else to_storable(str(value))
 
 
 def outcome_of(outcome: AttemptOutcome) -> str:
@@ -168,8 +168,8 @@ def evidence_of(db: AppConnection, outcome: AttemptOutcome) -> dict[str, object]
 
 # --- Starting attempts
 
-_BEGUN: Final = decide(
-    Trigger.BEGIN, EffectSituation(state=EffectState.PENDING, has_unknown_attempt=False)
+_BEGUN_STATE: Final = decide(
+    EffectTrigger.BEGIN, EffectSituation(state=EffectState.PENDING, has_unknown_attempt=False)
 ).to
 """The state of an effect with an open attempt, according to the transition table."""
 
@@ -191,7 +191,7 @@ class AttemptNotBegun(NamedTuple):
     effect: EffectView | None
 
 
-class _Opened(Struct, frozen=True):
+class _OpenedRow(Struct, frozen=True):
     """The columns of an effect that the database computes when an attempt starts."""
 
     effect_id: UUID
@@ -218,15 +218,15 @@ def begin_all(
     """
     # Whether a retry is allowed cannot change while the state and the attempt number are unchanged,
     # except that its window can end. The statement below checks the window.
-    seen = lineage.last_sighting(db.context)
-    history = lineage.decode_restores(seen.restores)
-    tried = {
-        effect.effect_id: (effect, contract)
-        for effect, contract in requested
-        if decide(Trigger.BEGIN, situation_of(effect.history, contract, now_us=0)).kind
-        is TransitionKind.MOVE
-        and restores.suspicion_of(effect, history) is None
-    }
+    sighting = lineage.last_sighting(db.context)
+    known_restores = lineage.decode_restores(sighting.restores)
+    candidates: dict[UUID, tuple[EffectView, Contract]] = {}
+    for effect, contract in requested:
+        transition = decide(EffectTrigger.BEGIN, situation_of(effect.history, contract, now_us=0))
+        if transition.kind is not TransitionKind.MOVE:
+            continue
+        if restores.suspicion_of(effect, known_restores) is None:
+            candidates[effect.effect_id] = (effect, contract)
     rows = [
         {
             "effect_id": effect_id,
@@ -235,12 +235,12 @@ def begin_all(
             "begin_before": _begin_before(effect, contract),
             "timeout_us": int(to_seconds(contract.timeout) * 1_000_000),
             "worker": worker,
-            "pinned_key": restores.pinned_key_of(effect, history),
-            **lineage.seen_values(seen),
+            "pinned_key": restores.pinned_key_of(effect, known_restores),
+            **lineage.seen_values(sighting),
         }
-        for effect_id, (effect, contract) in tried.items()
+        for effect_id, (effect, contract) in candidates.items()
     ]
-    opened = {row.effect_id: row for row in _open(db, rows)}
+    opened_rows = {row.effect_id: row for row in _open(db, rows)}
     if not is_postgres(db.conn.dialect):
         _RECORD.run(
             db,
@@ -251,43 +251,49 @@ def begin_all(
                     "started_at": row.last_started_at,
                     "worker": worker,
                 }
-                for effect_id, row in opened.items()
+                for effect_id, row in opened_rows.items()
             ],
         )
-    missed = {
-        found.effect_id: found for found in views(db.conn, list(tried.keys() - opened.keys()))
-    }
-    return [
-        BegunAttempt(
-            replace(
-                effect,
-                state=_BEGUN,
-                attempt_no=row.attempt_no,
-                pinned_key=restores.pinned_key_of(effect, history),
-                reason=None,
-                is_absence_final=False,
-                first_started_at=row.first_started_at,
-                last_started_at=row.last_started_at,
-                key_known_since=row.key_known_since,
-                send_deadline=row.send_deadline,
-            ),
-            row.attempt_no,
-            row.send_deadline,
-        )
-        if (row := opened.get(effect.effect_id)) is not None
-        else AttemptNotBegun(missed.get(effect.effect_id) if effect.effect_id in tried else effect)
-        for effect, _ in requested
-    ]
+    changed_ids = list(candidates.keys() - opened_rows.keys())
+    changed_effects = {effect.effect_id: effect for effect in views(db.conn, changed_ids)}
+    results: list[BegunAttempt | AttemptNotBegun] = []
+    for effect, _ in requested:
+        row = opened_rows.get(effect.effect_id)
+        if row is not None:
+            pinned_key = restores.pinned_key_of(effect, known_restores)
+            results.append(_to_begun_attempt(effect, row, pinned_key))
+        elif effect.effect_id in candidates:
+            results.append(AttemptNotBegun(changed_effects.get(effect.effect_id)))
+        else:
+            results.append(AttemptNotBegun(effect))
+    return results
 
 
-def _open(db: AppConnection, rows: Sequence[Values]) -> list[_Opened]:
+def _to_begun_attempt(effect: EffectView, row: _OpenedRow, pinned_key: UUID | None) -> BegunAttempt:
+    """Return a started attempt, with the effect as the start has changed it."""
+    started_effect = replace(
+        effect,
+        state=_BEGUN_STATE,
+        attempt_no=row.attempt_no,
+        pinned_key=pinned_key,
+        reason=None,
+        is_absence_final=False,
+        first_started_at=row.first_started_at,
+        last_started_at=row.last_started_at,
+        key_known_since=row.key_known_since,
+        send_deadline=row.send_deadline,
+    )
+    return BegunAttempt(started_effect, row.attempt_no, row.send_deadline)
+
+
+def _open(db: AppConnection, rows: Sequence[Values]) -> list[_OpenedRow]:
     """Set effects to ``sending``, skipping those that no longer meet the conditions to start."""
     # Lock the rows in a consistent order, so that two workers cannot deadlock.
-    in_order = sorted(rows, key=lambda row: row["effect_id"].int)
-    return [_Opened(*row) for row in _OPEN.returned(db, in_order)]
+    sorted_rows = sorted(rows, key=lambda row: row["effect_id"].int)
+    return [_OpenedRow(*row) for row in _OPEN.run_returning(db, sorted_rows)]
 
 
-def _opening(each: StatementParts) -> Update:
+def _build_open(parts: StatementParts) -> Update:
     older = effects.alias("older")
     waits_for_older = and_(
         effects.c.order_policy == OrderPolicy.STRICT.value,
@@ -301,49 +307,49 @@ def _opening(each: StatementParts) -> Update:
     return (
         update(effects)
         .where(
-            each.has_id(effects.c.effect_id, "effect_id"),
-            effects.c.state == each["state"],
-            effects.c.attempt_no == each["attempt_no"],
+            parts.has_id(effects.c.effect_id, "effect_id"),
+            effects.c.state == parts["state"],
+            effects.c.attempt_no == parts["attempt_no"],
             effects.c.is_cancel_requested.is_(False),
             effects.c.awaits_operator.is_(False),
-            or_(effects.c.not_before.is_(None), effects.c.not_before <= each.at),
-            or_(effects.c.not_after.is_(None), effects.c.not_after > each.at),
-            or_(each["begin_before"].is_(None), each["begin_before"] > each.at),
+            or_(effects.c.not_before.is_(None), effects.c.not_before <= parts.now),
+            or_(effects.c.not_after.is_(None), effects.c.not_after > parts.now),
+            or_(parts["begin_before"].is_(None), parts["begin_before"] > parts.now),
             ~func.coalesce(waits_for_older, False),
-            ~lineage.has_changed(each, on_postgres=each.is_postgres, or_paused=True),
+            ~lineage.has_changed(parts, on_postgres=parts.is_postgres, or_paused=True),
         )
         .values(
-            state=_BEGUN.value,
+            state=_BEGUN_STATE.value,
             attempt_no=effects.c.attempt_no + 1,
-            pinned_key=each["pinned_key"],
+            pinned_key=parts["pinned_key"],
             reason=None,
             is_absence_final=False,
-            first_started_at=func.coalesce(effects.c.first_started_at, each.at),
-            last_started_at=each.at,
-            key_known_since=func.coalesce(effects.c.key_known_since, each.at),
-            send_deadline=each.at + each["timeout_us"],
+            first_started_at=func.coalesce(effects.c.first_started_at, parts.now),
+            last_started_at=parts.now,
+            key_known_since=func.coalesce(effects.c.key_known_since, parts.now),
+            send_deadline=parts.now + parts["timeout_us"],
         )
-        .returning(*(effects.c[name] for name in _Opened.__struct_fields__))
+        .returning(*(effects.c[name] for name in _OpenedRow.__struct_fields__))
     )
 
 
-def _opening_and_recording(each: StatementParts) -> Executable:
+def _build_open_and_record(parts: StatementParts) -> Executable:
     """Build the SQL statement that starts attempts by setting their effects to ``sending``.
 
     On PostgreSQL it also inserts the attempt rows. On SQLite, a second statement does that.
     """
-    if not each.is_postgres:
-        return _opening(each)
-    opened = _opening(each).returning(each["worker"]).cte("opened")
+    if not parts.is_postgres:
+        return _build_open(parts)
+    opened = _build_open(parts).returning(parts["worker"]).cte("opened")
     recorded = insert(attempts).from_select(
         ["task_id", "attempt_no", "started_at", "worker"],
         select(*opened.c["effect_id", "attempt_no", "last_started_at", "worker"]),
     )
-    return select(*opened.c[_Opened.__struct_fields__]).add_cte(recorded.cte("recorded"))
+    return select(*opened.c[_OpenedRow.__struct_fields__]).add_cte(recorded.cte("recorded"))
 
 
-_OPEN: Final = Each(
-    _opening_and_recording,
+_OPEN: Final = BulkStatement(
+    _build_open_and_record,
     effect_id=ID,
     state=TEXT,
     attempt_no=NUMBER,
@@ -353,8 +359,8 @@ _OPEN: Final = Each(
     pinned_key=ID,
     **lineage.SEEN_TYPES,
 )
-_RECORD: Final = Each(
-    lambda each: each.insert(attempts),
+_RECORD: Final = BulkStatement(
+    lambda parts: parts.insert(attempts),
     task_id=ID,
     attempt_no=NUMBER,
     started_at=NUMBER,
@@ -417,7 +423,7 @@ def end_late(
                 outcome_of(outcome),
             )
             return EffectState.UNKNOWN
-        state = _apply(db, effect, contract, outcome, attempt_no, delays)
+        state = _apply_late_outcome(db, effect, contract, outcome, attempt_no, delays)
         if state is not None:
             return state
     raise RetryTransactionError(
@@ -425,7 +431,7 @@ def end_late(
     )
 
 
-def _apply(
+def _apply_late_outcome(
     db: AppConnection,
     effect: EffectView,
     contract: Contract,
@@ -445,7 +451,7 @@ def _apply(
         or not contract.is_response_final_for_all
         or db.context.content_digest(result) == effect.result_digest
     )
-    step = late(
+    step = decide_late(
         trigger_of(outcome),
         effect.state,
         is_newest=attempt_no == effect.attempt_no,
@@ -464,17 +470,19 @@ def _apply(
                 **state_changes.terminal_values(db, result, Certainty.PROVEN),
             }
             to = late_target(step, effect.state)
-            if not moved(db.conn, effect, to, values):
+            if not try_transition(db.conn, effect, to, values):
                 return None
             state_changes.after_move(db, effect, contract, to, outcome=outcome, delays=delays)
             return to
         case LateMove.NOTE_SUCCESS:
             digest = None if result is None else db.context.content_digest(result)
             values = {"has_late_success": True, "result": result, "result_digest": digest}
-            if not moved(db.conn, effect, effect.state, values):
+            if not try_transition(db.conn, effect, effect.state, values):
                 return None
         case LateMove.CONTRADICT:
-            state_changes.contradict(db, effect, f"attempt {attempt_no} reported success late")
+            state_changes.report_contradiction(
+                db, effect, f"attempt {attempt_no} reported success late"
+            )
         case LateMove.RECORD:
             if effect.state is EffectState.CONFIRMED:
                 _report_duplicate(db, effect, contract)
@@ -508,7 +516,7 @@ class FinishedAttempt(Struct, frozen=True, gc=False):
     """The delays for the next retry or lookup."""
     attempt_no: int
     traceback: str | None = None
-    """That of the exception that the effect's function raised."""
+    """The traceback of the exception that the effect's function raised."""
     endpoint_digest: bytes | None = None
     """The digest of the write's endpoint, if its outcome is unknown."""
     request: str | None = None
@@ -535,41 +543,46 @@ def end_all(db: AppConnection, finished: Sequence[FinishedAttempt]) -> list[Atte
     The same transaction updates the queue and incidents, and enqueues the ``@effect.done``
     callbacks.
     """
-    if len({one.effect.effect_id for one in finished}) < len(finished):
+    if len({attempt.effect.effect_id for attempt in finished}) < len(finished):
         # The group has a late outcome and that of the retry. The second depends on the first.
-        return [end_all(db, [one])[0] for one in finished]
-    _CLOSE.run(db, [_closing_values(db, one) for one in finished if not one.is_newest])
-    moved = _move(db, [one for one in finished if one.is_newest])
-    ended = []
-    for one in finished:
-        to = (moved.get(one.effect.effect_id) or _move_again(db, one)) if one.is_newest else None
-        ended.append(_late(db, one) if to is None else AttemptEnd(to, was_late=False))
-    return ended
+        return [end_all(db, [attempt])[0] for attempt in finished]
+    _CLOSE.run(db, [_closing_values(db, attempt) for attempt in finished if not attempt.is_newest])
+    new_states = _move(db, [attempt for attempt in finished if attempt.is_newest])
+    ends = []
+    for attempt in finished:
+        to = None
+        if attempt.is_newest:
+            to = new_states.get(attempt.effect.effect_id) or _retry_move(db, attempt)
+        if to is None:
+            ends.append(_end_as_late(db, attempt))
+        else:
+            ends.append(AttemptEnd(to, was_late=False))
+    return ends
 
 
-def _move_again(db: AppConnection, one: FinishedAttempt) -> EffectState | None:
+def _retry_move(db: AppConnection, attempt: FinishedAttempt) -> EffectState | None:
     """Try again to update an effect's state, after a conflict with another transaction.
 
     This happens only if the other transaction recorded that an earlier attempt had succeeded.
     Return the effect's new state, or ``None`` if nothing was updated.
     """
-    fresh = view(db.conn, one.effect.effect_id)
-    if fresh is None or fresh.has_late_success == one.effect.has_late_success:
+    current = view(db.conn, attempt.effect.effect_id)
+    if current is None or current.has_late_success == attempt.effect.has_late_success:
         return None
-    one = replace(one, effect=fresh)
-    return _move(db, [one]).get(fresh.effect_id) if one.is_newest else None
+    attempt = replace(attempt, effect=current)
+    return _move(db, [attempt]).get(current.effect_id) if attempt.is_newest else None
 
 
-def _late(db: AppConnection, one: FinishedAttempt) -> AttemptEnd:
-    stands = end_late(
+def _end_as_late(db: AppConnection, attempt: FinishedAttempt) -> AttemptEnd:
+    state = end_late(
         db,
-        one.effect.effect_id,
-        one.contract,
-        one.outcome,
-        attempt_no=one.attempt_no,
-        delays=one.delays,
+        attempt.effect.effect_id,
+        attempt.contract,
+        attempt.outcome,
+        attempt_no=attempt.attempt_no,
+        delays=attempt.delays,
     )
-    return AttemptEnd(stands, was_late=True)
+    return AttemptEnd(state, was_late=True)
 
 
 def abandon(
@@ -582,12 +595,12 @@ def abandon(
     """
     if effect.state is not EffectState.SENDING:
         return False
-    one = FinishedAttempt(effect, contract, Abandoned(), delays, effect.attempt_no)
-    return effect.effect_id in _move(db, [one])
+    attempt = FinishedAttempt(effect, contract, Abandoned(), delays, effect.attempt_no)
+    return effect.effect_id in _move(db, [attempt])
 
 
 def record_shutdown(db: AppConnection, begun: BegunAttempt) -> None:
-    """Store in an open attempt that a shutdown has cut it off. Its incident shows that as the cause."""
+    """Record that a shutdown has cut off an open attempt, so that its incident shows the cause."""
     is_open = (
         attempts.c.task_id == begun.effect.effect_id,
         attempts.c.attempt_no == begun.attempt_no,
@@ -603,8 +616,8 @@ def is_recorded(db: AppConnection, begun: BegunAttempt) -> bool:
     query = select(effects.c.attempt_no, effects.c.send_deadline).where(
         effects.c.effect_id == effect.effect_id
     )
-    found = db.conn.execute(query.with_for_update(key_share=True)).first()
-    return found is not None and tuple(found) == (begun.attempt_no, effect.send_deadline)
+    row = db.conn.execute(query.with_for_update(key_share=True)).first()
+    return row is not None and tuple(row) == (begun.attempt_no, effect.send_deadline)
 
 
 def is_overdue(now_us: ColumnElement[int]) -> ColumnElement[bool]:
@@ -613,7 +626,7 @@ def is_overdue(now_us: ColumnElement[int]) -> ColumnElement[bool]:
     return and_(effects.c.state == sending, effects.c.send_deadline + GRACE_US < now_us)
 
 
-def overdue(db: AppConnection, *, limit: int) -> list[UUID]:
+def find_overdue(db: AppConnection, *, limit: int) -> list[UUID]:
     """Return the ids of effects still sending five seconds after their deadline, oldest first.
 
     Those that a transaction has locked are left out, so that they delay no others.
@@ -628,39 +641,39 @@ def overdue(db: AppConnection, *, limit: int) -> list[UUID]:
     return list(rows.scalars())
 
 
-def _closing_values(db: AppConnection, one: FinishedAttempt) -> Values:
+def _closing_values(db: AppConnection, attempt: FinishedAttempt) -> Values:
     return {
-        "effect_id": one.effect.effect_id,
-        "attempt_no": one.attempt_no,
-        "outcome": outcome_of(one.outcome),
-        "request": one.request,
-        "traceback": one.traceback,
-        **evidence_of(db, one.outcome),
+        "effect_id": attempt.effect.effect_id,
+        "attempt_no": attempt.attempt_no,
+        "outcome": outcome_of(attempt.outcome),
+        "request": attempt.request,
+        "traceback": attempt.traceback,
+        **evidence_of(db, attempt.outcome),
     }
 
 
-def _closing(each: StatementParts) -> Update:
+def _build_close(parts: StatementParts) -> Update:
     """Build the statement that writes the outcomes of attempts that have not ended yet."""
     return (
         update(attempts)
         .where(
-            each.has_id(attempts.c.task_id, "effect_id"),
-            attempts.c.attempt_no == each["attempt_no"],
+            parts.has_id(attempts.c.task_id, "effect_id"),
+            attempts.c.attempt_no == parts["attempt_no"],
             attempts.c.ended_at.is_(None),
         )
         .values(
-            ended_at=each.at,
-            outcome=each["outcome"],
-            response_code=each["response_code"],
-            response_digest=each["response_digest"],
-            error=func.coalesce(each["error"], attempts.c.error),  # see record_shutdown
-            request=each["request"],
-            traceback=each["traceback"],
+            ended_at=parts.now,
+            outcome=parts["outcome"],
+            response_code=parts["response_code"],
+            response_digest=parts["response_digest"],
+            error=func.coalesce(parts["error"], attempts.c.error),  # see record_shutdown
+            request=parts["request"],
+            traceback=parts["traceback"],
         )
     )
 
 
-_CLOSING: Final[Mapping[str, Any]] = {
+_CLOSE_TYPES: Final[Mapping[str, Any]] = {
     "effect_id": ID,
     "attempt_no": NUMBER,
     "outcome": TEXT,
@@ -670,7 +683,7 @@ _CLOSING: Final[Mapping[str, Any]] = {
     "request": PAYLOAD_TEXT,
     "traceback": PAYLOAD_TEXT,
 }
-_CLOSE: Final = Each(_closing, **_CLOSING)
+_CLOSE: Final = BulkStatement(_build_close, **_CLOSE_TYPES)
 
 
 class _Target(Struct, frozen=True, gc=False):
@@ -687,12 +700,16 @@ class _Target(Struct, frozen=True, gc=False):
     result: bytes | None
 
 
-def _target(one: FinishedAttempt) -> _Target:
+def _compute_target(attempt: FinishedAttempt) -> _Target:
     """Return the effect's next state and column values, given the outcome of its current attempt."""
-    effect, contract, outcome = one.effect, one.contract, one.outcome
-    first_unknown_attempt = first_unknown_after(effect.history, contract, outcome, one.attempt_no)
+    effect = attempt.effect
+    contract = attempt.contract
+    outcome = attempt.outcome
+    first_unknown_attempt = first_unknown_after(
+        effect.history, contract, outcome, attempt.attempt_no
+    )
     transition = decide(
-        trigger_of(outcome), situation_of(effect.history, contract, attempt_no=one.attempt_no)
+        trigger_of(outcome), situation_of(effect.history, contract, attempt_no=attempt.attempt_no)
     )
     assert transition.kind is TransitionKind.MOVE, (
         "every outcome changes the state of an open attempt"
@@ -710,17 +727,18 @@ def _target(one: FinishedAttempt) -> _Target:
             result=None,  # the earlier attempt's is already stored
         )
     is_terminal = to in TERMINAL
+    is_unexecuted = isinstance(outcome, NotSent | NotExecuted)
+    result = None
+    if is_terminal and isinstance(outcome, Success | RejectedByApi):
+        result = outcome.result
     return _Target(
         to=to,
         first_unknown_attempt=None if is_terminal else first_unknown_attempt,
         reason=_reason(outcome, to, first_unknown_attempt),
-        is_proven_unsent=first_unknown_attempt is None
-        and isinstance(outcome, NotSent | NotExecuted),
+        is_proven_unsent=first_unknown_attempt is None and is_unexecuted,
         api_ref=outcome.api_ref if isinstance(outcome, Success | Accepted) else None,
         certainty=_certainty(effect, outcome) if is_terminal else None,
-        result=outcome.result
-        if is_terminal and isinstance(outcome, Success | RejectedByApi)
-        else None,
+        result=result,
     )
 
 
@@ -729,89 +747,91 @@ def _move(db: AppConnection, finished: Sequence[FinishedAttempt]) -> dict[UUID, 
 
     Return the new states by effect id. Effects that another transaction changed first are left out.
     """
-    targets = {one.effect.effect_id: _target(one) for one in finished}
-    rows = [
-        {
-            **_closing_values(db, one),
-            "has_late_success": one.effect.has_late_success,
-            "to": target.to.value,
-            "first_unknown_attempt": target.first_unknown_attempt,
-            "endpoint_digest": one.effect.unknown_endpoint or one.endpoint_digest,
-            "reason": target.reason,
-            "is_proven_unsent": target.is_proven_unsent,
-            "api_ref": target.api_ref,
-            "status_code": _final_status(one.outcome, target.to),
-            "certainty": None if target.certainty is None else target.certainty.value,
-            "result": bind_to_row(effects.c.result, one.effect.effect_id, target.result),
-            "result_digest": None
-            if target.result is None
-            else db.context.content_digest(target.result),
-        }
-        for one, target in ((one, targets[one.effect.effect_id]) for one in finished)
-    ]
+    targets = {attempt.effect.effect_id: _compute_target(attempt) for attempt in finished}
+    rows = [_move_values(db, attempt, targets[attempt.effect.effect_id]) for attempt in finished]
     if not is_postgres(db.conn.dialect):
-        _CLOSE.run(db, [{name: row[name] for name in _CLOSING} for row in rows])
-    written = dict(_MOVE.returned(db, rows))
-    moved = {effect_id: targets[effect_id].to for effect_id in targets if effect_id in written}
-    state_changes.after_moves(
-        db,
-        [
-            state_changes.Moved(
-                one.effect,
-                one.contract,
-                moved[one.effect.effect_id],
-                one.delays,
-                one.outcome,
-                written[one.effect.effect_id],
-            )
-            for one in finished
-            if one.effect.effect_id in moved
-        ],
-    )
-    for one in finished:
-        if one.effect.has_late_success and one.effect.effect_id in moved:
-            _report_duplicate(db, one.effect, one.contract)
-    return moved
+        _CLOSE.run(db, [{name: row[name] for name in _CLOSE_TYPES} for row in rows])
+    subscribers_by_id = dict(_MOVE.run_returning(db, rows))
+    new_states = {
+        effect_id: targets[effect_id].to for effect_id in targets if effect_id in subscribers_by_id
+    }
+    moved_attempts = [attempt for attempt in finished if attempt.effect.effect_id in new_states]
+    moves = [
+        state_changes.StateChange(
+            attempt.effect,
+            attempt.contract,
+            new_states[attempt.effect.effect_id],
+            attempt.delays,
+            attempt.outcome,
+            subscribers_by_id[attempt.effect.effect_id],
+        )
+        for attempt in moved_attempts
+    ]
+    state_changes.after_moves(db, moves)
+    for attempt in moved_attempts:
+        if attempt.effect.has_late_success:
+            _report_duplicate(db, attempt.effect, attempt.contract)
+    return new_states
 
 
-def _moving(each: StatementParts) -> Update:
+def _move_values(db: AppConnection, attempt: FinishedAttempt, target: _Target) -> Values:
+    result_digest = None if target.result is None else db.context.content_digest(target.result)
+    return {
+        **_closing_values(db, attempt),
+        "has_late_success": attempt.effect.has_late_success,
+        "to": target.to.value,
+        "first_unknown_attempt": target.first_unknown_attempt,
+        "endpoint_digest": attempt.effect.unknown_endpoint or attempt.endpoint_digest,
+        "reason": target.reason,
+        "is_proven_unsent": target.is_proven_unsent,
+        "api_ref": target.api_ref,
+        "status_code": _final_status(attempt.outcome, target.to),
+        "certainty": None if target.certainty is None else target.certainty.value,
+        "result": bind_to_row(effects.c.result, attempt.effect.effect_id, target.result),
+        "result_digest": result_digest,
+    }
+
+
+def _build_move(parts: StatementParts) -> Update:
     """Build the statement that moves effects.
 
     To save round trips on PostgreSQL, it also ends their attempts and reads their ``done`` functions.
     """
-    is_terminal = each["certainty"].is_not(None)
-    moving = (
+    is_terminal = parts["certainty"].is_not(None)
+    move_statement = (
         update(effects)
         .where(
-            each.has_id(effects.c.effect_id, "effect_id"),
+            parts.has_id(effects.c.effect_id, "effect_id"),
             effects.c.state == EffectState.SENDING.value,
-            effects.c.attempt_no == each["attempt_no"],
-            effects.c.has_late_success == each["has_late_success"],
+            effects.c.attempt_no == parts["attempt_no"],
+            effects.c.has_late_success == parts["has_late_success"],
         )
         .values(
-            state=each["to"],
-            first_unknown_attempt=each["first_unknown_attempt"],
-            endpoint_digest=each["endpoint_digest"],
-            reason=each["reason"],
-            key_known_since=case((each["is_proven_unsent"], None), else_=effects.c.key_known_since),
-            api_ref=func.coalesce(each["api_ref"], effects.c.api_ref),
-            status_code=each["status_code"],
-            certainty=func.coalesce(each["certainty"], effects.c.certainty),
-            result=func.coalesce(each["result"], effects.c.result),
-            result_digest=func.coalesce(each["result_digest"], effects.c.result_digest),
-            finished_at=case((is_terminal, each.at), else_=effects.c.finished_at),
+            state=parts["to"],
+            first_unknown_attempt=parts["first_unknown_attempt"],
+            endpoint_digest=parts["endpoint_digest"],
+            reason=parts["reason"],
+            key_known_since=case(
+                (parts["is_proven_unsent"], None), else_=effects.c.key_known_since
+            ),
+            api_ref=func.coalesce(parts["api_ref"], effects.c.api_ref),
+            status_code=parts["status_code"],
+            certainty=func.coalesce(parts["certainty"], effects.c.certainty),
+            result=func.coalesce(parts["result"], effects.c.result),
+            result_digest=func.coalesce(parts["result_digest"], effects.c.result_digest),
+            finished_at=case((is_terminal, parts.now), else_=effects.c.finished_at),
         )
     )
-    if not each.is_postgres:
-        return moving.returning(effects.c.effect_id, null())
+    if not parts.is_postgres:
+        return move_statement.returning(effects.c.effect_id, null())
     subscribers = select_subscribers(effect_topic("") + effects.c.function)
-    closed = _closing(each).cte("closed")
-    return moving.returning(effects.c.effect_id, subscribers).add_cte(closed)
+    closed = _build_close(parts).cte("closed")
+    return move_statement.returning(effects.c.effect_id, subscribers).add_cte(closed)
 
 
-_MOVE: Final = Each(
-    _moving,
-    **_CLOSING,
+_MOVE: Final = BulkStatement(
+    _build_move,
+    **_CLOSE_TYPES,
     has_late_success=FLAG,
     to=TEXT,
     first_unknown_attempt=NUMBER,

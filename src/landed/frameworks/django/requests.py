@@ -14,17 +14,18 @@ from landed._internal.errors import ConfigurationError, KeyProblem
 from landed._internal.fingerprint import digest_file, digest_parts
 from landed.frameworks.django.middleware import problem_response
 from landed.idempotency.keys import Key, KeyedRequest, identify, mint_request
-from landed.idempotency.once import Attempt, Caller, Route
+from landed.idempotency.once import Caller, RequestAttempt, Route
 from landed.idempotency.requests import (
     FORM_FIELD,
     HEADER,
     PREFIX_BYTES,
-    Form,
+    HtmlForm,
     RecordedStream,
     hash_request,
 )
 
-_URLENCODED, _MULTIPART = "application/x-www-form-urlencoded", "multipart/form-data"
+_URLENCODED = "application/x-www-form-urlencoded"
+_MULTIPART = "multipart/form-data"
 _FINGERPRINT: Final = "_landed_fingerprint"
 _KEYS: Final = "_landed_keys"
 
@@ -37,7 +38,7 @@ def find_request(args: tuple[Any, ...], kwargs: Mapping[str, Any]) -> Any:
 def begin(route: Route, request: Any) -> Any:
     """Claim a request's key. Return its attempt, ``None`` if it needs no claim, or an error response."""
     raw = unwrap_request(request)
-    attempt = getattr(raw, "landed_attempt", None) or Attempt()
+    attempt = getattr(raw, "landed_attempt", None) or RequestAttempt()
     if attempt.needs_claim(route, raw.method, lambda: _has_key(raw, request)):
         try:
             _attempt_of(raw).claim_sync(route, _read_request(request, route.caller))
@@ -73,25 +74,28 @@ def find_key(request: Any, caller: Caller, *, is_required: bool) -> Key:
             "Flask, it takes no argument."
         )
     # `run` needs no middleware, so it also works with a test's RequestFactory.
-    attempt: Attempt = vars(raw).get("landed_attempt") or vars(raw).setdefault(_KEYS, Attempt())
+    attempt: RequestAttempt = vars(raw).get("landed_attempt") or vars(raw).setdefault(
+        _KEYS, RequestAttempt()
+    )
     if is_required or _has_key(raw, request):
         return attempt.key_of(_read_request(request, caller))
     user = caller(request) if callable(caller) else caller
     return attempt.key_of(mint_request(user, raw.headers.items(), _name_route(raw), raw.path))
 
 
-def _attempt_of(raw: Any) -> Attempt:
+def _attempt_of(raw: Any) -> RequestAttempt:
     if not hasattr(raw, "landed_attempt"):
         raise ConfigurationError(
             '@landed.once needs "landed.django.Middleware" as the first entry of MIDDLEWARE. In a '
             "test, use the test client, because RequestFactory skips all middleware."
         )
-    attempt: Attempt = raw.landed_attempt
+    attempt: RequestAttempt = raw.landed_attempt
     return attempt
 
 
 def _read_request(request: Any, caller: Caller) -> KeyedRequest:
-    raw, user = unwrap_request(request), caller(request) if callable(caller) else caller
+    raw = unwrap_request(request)
+    user = caller(request) if callable(caller) else caller
     identity = identify(user, raw.headers.items(), find_form(request))
     return KeyedRequest(identity, fingerprint_request(raw, request), _name_route(raw), raw.path)
 
@@ -106,11 +110,11 @@ def unwrap_request(request: Any) -> Any:
     return raw if isinstance(raw, HttpRequest) else None
 
 
-def find_form(request: Any) -> Form | None:
+def find_form(request: Any) -> HtmlForm | None:
     """Return the request as an HTML form, or ``None`` if it is not one."""
     if request.method != "POST" or _media_type(request) not in (_URLENCODED, _MULTIPART):
         return None
-    return Form("{% idempotency_key %}", lambda: list(request.POST.getlist(FORM_FIELD)))
+    return HtmlForm("{% idempotency_key %}", lambda: list(request.POST.getlist(FORM_FIELD)))
 
 
 def fingerprint_request(raw: Any, request: Any) -> bytes:
@@ -126,7 +130,8 @@ def fingerprint_request(raw: Any, request: Any) -> bytes:
         ConfigurationError: Other code has consumed the body without keeping it.
     """
     if _FINGERPRINT not in vars(raw):
-        query, host = raw.META.get("QUERY_STRING", ""), raw.headers.get("Host", "")
+        query = raw.META.get("QUERY_STRING", "")
+        host = raw.headers.get("Host", "")
         kind, body = _read_body(raw, request)
         length = str(raw.META.get("CONTENT_LENGTH"))
         vars(raw)[_FINGERPRINT] = hash_request(
@@ -138,7 +143,8 @@ def fingerprint_request(raw: Any, request: Any) -> bytes:
 
 def _read_body(raw: Any, request: Any) -> tuple[str, bytes]:
     """Return the content type and the beginning of the body, or else a digest of its parsed form."""
-    state, kind = vars(raw), _media_type(raw)
+    state = vars(raw)
+    kind = _media_type(raw)
     content_type = raw.headers.get("Content-Type", "")
     has_stream = "_stream" in state  # django-ninja's test client has none
     is_readable = "_body" in state or not has_stream or not raw._read_started

@@ -13,14 +13,14 @@ from starlette.exceptions import HTTPException
 from starlette.responses import Response
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
-from landed.idempotency.once import ATTEMPT, Attempt
+from landed.idempotency.once import ATTEMPT, RequestAttempt
 from landed.idempotency.requests import HEADER, PREFIX_BYTES
 from landed.worker.transaction.other_databases import FROM_TEST_CLIENT
 
 _HEADER: Final = HEADER.encode()
 
 
-class Middleware:
+class OnceMiddleware:
     """Stores a response after all application code has run, including a commit in a dependency.
 
     Args:
@@ -29,7 +29,8 @@ class Middleware:
     """
 
     def __init__(self, app: ASGIApp, check: Callable[[Scope], None]) -> None:
-        self._app, self._check = app, check
+        self._app = app
+        self._check = check
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         """Serve one connection. With mounted applications, the outermost middleware applies."""
@@ -49,12 +50,13 @@ class Middleware:
         return None
 
 
-class AsgiAttempt(Attempt):
+class AsgiAttempt(RequestAttempt):
     """An attempt that sees the messages of an ASGI request."""
 
     def __init__(self, scope: Scope, receive: Receive, send: Send) -> None:
         super().__init__()
-        self._receive, self._send = receive, send
+        self._receive = receive
+        self._send = send
         self.has_key = any(name.lower() == _HEADER for name, _ in scope["headers"])
         self._prefix = bytearray()
         self._has_prefix = False

@@ -13,13 +13,13 @@ from werkzeug.wsgi import get_input_stream
 
 from landed._internal.errors import ConfigurationError
 from landed.idempotency.keys import Key, KeyedRequest, identify, mint_request
-from landed.idempotency.once import ATTEMPT, Attempt, Caller
+from landed.idempotency.once import ATTEMPT, Caller, RequestAttempt
 from landed.idempotency.requests import (
     FORM_FIELD,
     FORM_TYPES,
     HEADER,
     PREFIX_BYTES,
-    Form,
+    HtmlForm,
     RecordedStream,
     hash_request,
 )
@@ -39,7 +39,7 @@ def record_body(environ: dict[str, Any]) -> None:
         environ["wsgi.input"] = io.BufferedReader(environ[_BODY])
 
 
-def current_attempt() -> Attempt:
+def current_attempt() -> RequestAttempt:
     """Return the attempt of the current request."""
     if "landed" not in flask.current_app.extensions:
         raise ConfigurationError(
@@ -47,7 +47,7 @@ def current_attempt() -> Attempt:
             "init_app(landed, app)."
         )
     # A test's request context has not passed the middleware.
-    attempt: Attempt = flask.request.environ.setdefault(ATTEMPT, Attempt())
+    attempt: RequestAttempt = flask.request.environ.setdefault(ATTEMPT, RequestAttempt())
     return attempt
 
 
@@ -59,10 +59,12 @@ def has_key() -> bool:
 
 def current_key(caller: Caller, *, is_required: bool) -> Key:
     """Return the key of the current request. Unless one is required, it may be a random one."""
-    attempt, request = current_attempt(), flask.request
+    attempt = current_attempt()
+    request = flask.request
     if is_required or has_key():
         return attempt.key_of(read_request(caller))
-    user, route = resolve_caller(caller), f"{request.method} {request.url_rule}"
+    user = resolve_caller(caller)
+    route = f"{request.method} {request.url_rule}"
     return attempt.key_of(mint_request(user, request.headers.items(), route, request.path))
 
 
@@ -76,8 +78,10 @@ def read_request(caller: Caller) -> KeyedRequest:
         token = flask.current_app.config.get("WTF_CSRF_FIELD_NAME", "csrf_token")
         filler = b"-" if len(body) >= PREFIX_BYTES else b""  # a full prefix must stay full
         body = _find_field(token).sub(lambda found: filler * len(found[0]), body)
-    path, query = request.script_root + request.path, request.query_string.decode("latin-1")
-    kind, length = request.content_type or "", str(request.content_length)
+    path = request.script_root + request.path
+    query = request.query_string.decode("latin-1")
+    kind = request.content_type or ""
+    length = str(request.content_length)
     fingerprint = hash_request(request.method, request.host, path, query, kind, body, length)
     return KeyedRequest(identity, fingerprint, f"{request.method} {request.url_rule}", request.path)
 
@@ -96,7 +100,7 @@ def _find_field(name: str) -> re.Pattern[bytes]:
     return re.compile(pattern % re.escape(name).encode())
 
 
-def _find_form() -> Form | None:
+def _find_form() -> HtmlForm | None:
     def read_keys() -> list[str]:
         found = _find_field(FORM_FIELD).findall(body := _read_prefix())
         if not found and len(body) >= PREFIX_BYTES:  # the field may follow a large file
@@ -107,7 +111,7 @@ def _find_form() -> Form | None:
         )
 
     is_form = flask.request.mimetype in FORM_TYPES
-    return Form("{{ idempotency_key() }}", read_keys) if is_form else None
+    return HtmlForm("{{ idempotency_key() }}", read_keys) if is_form else None
 
 
 def resolve_caller(caller: Caller) -> object:

@@ -1,7 +1,9 @@
-"""The ``SafeLoop`` state machine, for commands on one or more aggregates.
+"""``SafeLoop``, which runs a command on one or more aggregates until it has an outcome.
 
-The loop follows the transition table, backs off between attempts, enforces the deadline and builds
-the outcome.
+``SafeLoop.execute`` is the path of every command. Typed commands reach it from ``Store.execute``
+through ``CommandExecutor.execute`` (aggregates/commands.py). Each of its steps is a function in
+steps.py, which reads from the log or writes to it. The table in transitions.py decides what follows
+each step. This module also backs off between attempts, enforces the deadline and builds the outcome.
 """
 
 from __future__ import annotations
@@ -13,6 +15,7 @@ from typing import Final, Generic, TypeVar
 from landed._internal.errors import LandedError
 from landed._internal.instrumentation import EventCallback, ignore_event
 from landed.log.client.base import Log, for_decisions
+from landed.log.commands import steps
 from landed.log.commands.catch_up import CannotFold, CatchUpReader, KnownLog, catch_up
 from landed.log.commands.locks import AggregateLocks
 from landed.log.commands.models import (
@@ -31,15 +34,15 @@ from landed.log.commands.models import (
     Unavailable,
     Unresolved,
 )
-from landed.log.commands.steps import STEPS, Execution
+from landed.log.commands.steps import Execution
 from landed.log.commands.transitions import (
     TRANSITIONS,
     End,
+    LoopStep,
     NextSequence,
-    Step,
     StepResult,
-    after_read,
     choose_final_state,
+    classify_read_error,
 )
 from landed.log.ids import AggregateKey
 from landed.log.projections.base import Domain, OwnWrites, Projection
@@ -48,12 +51,19 @@ from landed.log.projections.memory import MemoryProjection
 S = TypeVar("S")
 R = TypeVar("R")
 
-_KEEP: Final = NextSequence.KEEP
-_ENTER: Final = Step.ENTER
-_RECORD: Final = Step.RECORD
-_BACK_OFF: Final = Step.BACK_OFF
-_FRESH: Final = ResponseSource.FRESH
 # These aliases exist because an enum member lookup costs as much as a step.
+_ENTER: Final = LoopStep.ENTER
+_CATCH_UP: Final = LoopStep.CATCH_UP
+_EVALUATE: Final = LoopStep.EVALUATE
+_DECIDE: Final = LoopStep.DECIDE
+_SEND: Final = LoopStep.SEND
+_RECORD: Final = LoopStep.RECORD
+_VERIFY: Final = LoopStep.VERIFY
+_RESOLVE: Final = LoopStep.RESOLVE
+_BACK_OFF: Final = LoopStep.BACK_OFF
+_KEEP: Final = NextSequence.KEEP
+_DERIVE: Final = NextSequence.DERIVE
+_FRESH: Final = ResponseSource.FRESH
 
 
 class SafeLoop(Generic[S]):
@@ -109,36 +119,47 @@ class SafeLoop(Generic[S]):
             Exception: Any exception raised by the command's ``decide`` or ``respond`` function, or
                 by your code that builds the aggregate's state.
         """
-        call = Execution(
+        execution = Execution(
             command,
-            self._reader(),
+            self._create_reader(),
             identity=self.identity,
             policy=self.policy,
             locks=self._locks,
             on_event=self._on_event,
         )
-        at = _ENTER
         try:
-            while True:
-                result = await STEPS[at](call)
-                sequence, then, back_to, otherwise = TRANSITIONS[at, result]
-                if sequence is not _KEEP:
-                    call.is_deriving = sequence is NextSequence.DERIVE
-                if then is _BACK_OFF:
-                    assert back_to is not None
-                    assert otherwise is not None
-                    call.last_failure = result
-                    then = back_to if await self._back_off(call, back_to) else otherwise
-                if isinstance(then, End):
-                    outcome = _end(call, then, at)
-                    self._on_event(
-                        "loop.ended",
-                        {"event_id": call.event_id, "at": at, "result": result, "end": outcome},
-                    )
-                    return outcome
-                at = then
+            step = _choose_next(execution, _ENTER, await steps.validate_and_lock(execution))
+            # Most commands pass once through the first five steps. The table may skip steps, or
+            # go back to an earlier one.
+            while not isinstance(step, End):
+                # Bring the states up to date, and look for an earlier commit of this request.
+                if step is _CATCH_UP:
+                    step = _choose_next(execution, step, await steps.catch_up_targets(execution))
+                # Find out what became of this call's earlier writes, if any outcome is unknown.
+                if step is _EVALUATE:
+                    step = _choose_next(execution, step, await steps.evaluate_attempts(execution))
+                # Run the business rules, write their events, and cache the result.
+                if step is _DECIDE:
+                    step = _choose_next(execution, step, await steps.decide_write(execution))
+                if step is _SEND:
+                    step = _choose_next(execution, step, await steps.send_write(execution))
+                if step is _RECORD:
+                    step = _choose_next(execution, step, await steps.record_result(execution))
+
+                # The log rejected the write as a duplicate. It may have been this request's own.
+                if step is _VERIFY:
+                    step = _choose_next(execution, step, await steps.verify_sequence(execution))
+                # The request is already committed, so its caller gets the original result.
+                if step is _RESOLVE:
+                    step = _choose_next(execution, step, await steps.resolve_result(execution))
+                # After a conflict, an unknown outcome or a temporary failure, wait and try again.
+                if step is _BACK_OFF:
+                    step = await self._back_off(execution)
+            outcome = _build_outcome(execution, step)
+            self._report_end(execution, outcome)
+            return outcome
         finally:
-            self._locks.release(call.held_locks)
+            self._locks.release(execution.held_locks)
 
     async def read_state(
         self, key: AggregateKey, *, at_least: int | None = None
@@ -154,7 +175,7 @@ class SafeLoop(Generic[S]):
         Returns:
             The state and its version (0 if it was never written), or the reason for the failure.
         """
-        reader = self._reader()
+        reader = self._create_reader()
         try:
             (view,) = await reader.load((key,), None)
             if at_least is not None and view.version >= at_least:
@@ -170,14 +191,14 @@ class SafeLoop(Generic[S]):
                 caught_up = await catch_up(reader, view, None, verify_missing=True)
         except LandedError as error:
             self._known_log.is_known = False
-            if after_read(error) is StepResult.READ_FAILED:
+            if classify_read_error(error) is StepResult.READ_FAILED:
                 return Unavailable(str(error))
             return Fault(FaultKind.REJECTED, Applied.NOT_APPLIED, str(error))
         if isinstance(caught_up, CannotFold):
             return Fault(caught_up.kind, Applied.NOT_APPLIED, caught_up.detail, caught_up.code)
         return StateAt(caught_up.state, caught_up.version)
 
-    def _reader(self) -> CatchUpReader[S]:
+    def _create_reader(self) -> CatchUpReader[S]:
         now = asyncio.get_running_loop().time
         return CatchUpReader(
             self._log,
@@ -190,77 +211,117 @@ class SafeLoop(Generic[S]):
             self._known_log,
         )
 
-    async def _back_off(self, call: Execution[S, R], back_to: Step) -> bool:
+    async def _back_off(self, execution: Execution[S, R]) -> LoopStep | End:
+        """Wait after a failed step, and return the step to retry, or else the final state."""
+        transition = TRANSITIONS[execution.last_step, execution.last_result]
+        assert transition.back_to is not None
+        assert transition.otherwise is not None
+        execution.last_failure = execution.last_result
+        if await self._sleep_before_retry(execution, transition.back_to):
+            return transition.back_to
+        return transition.otherwise
+
+    async def _sleep_before_retry(self, execution: Execution[S, R], back_to: LoopStep) -> bool:
         """Sleep before retrying a command. Return False if its attempts or its time have run out.
 
         The command keeps its aggregates locked while it sleeps, because other commands on those
         aggregates would hit the same failure or cause another version conflict.
         """
-        policy, reader = self.policy, call.reader
+        policy = self.policy
+        reader = execution.reader
         left_s = reader.deadline_at - reader.now()
-        is_over = call.attempts >= policy.attempts_max
-        needs_final_check = call.may_commit and back_to is Step.CATCH_UP and not call.is_final_check
+        is_over = execution.attempts >= policy.attempts_max
+        needs_final_check = (
+            execution.may_commit and back_to is LoopStep.CATCH_UP and not execution.is_final_check
+        )
         if left_s <= 0 or (is_over and not needs_final_check):
             return False
-        ceiling_s = min(policy.backoff_max_s, policy.backoff_first_s * 2 ** (call.attempts - 1))
-        pause_s = max(self._rng.uniform(0, ceiling_s), call.retry_after_s)
+        ceiling_s = min(
+            policy.backoff_max_s, policy.backoff_first_s * 2 ** (execution.attempts - 1)
+        )
+        pause_s = max(self._rng.uniform(0, ceiling_s), execution.retry_after_s)
         # Leave time for a final check before the deadline.
         pause_s = min(pause_s, left_s / 2)
         self._on_event(
             "loop.backed_off",
-            {"event_id": call.event_id, "result": call.last_failure, "pause_s": pause_s},
+            {"event_id": execution.event_id, "result": execution.last_failure, "pause_s": pause_s},
         )
-        call.retry_after_s = 0.0
+        execution.retry_after_s = 0.0
         await asyncio.sleep(pause_s)
         if is_over:
-            call.is_final_check = True
+            execution.is_final_check = True
         else:
-            call.attempts += 1
+            execution.attempts += 1
         return True
 
+    def _report_end(self, execution: Execution[S, R], outcome: CommandOutcome[R, S]) -> None:
+        self._on_event(
+            "loop.ended",
+            {
+                "event_id": execution.event_id,
+                "at": execution.last_step,
+                "result": execution.last_result,
+                "end": outcome,
+            },
+        )
 
-def _end(call: Execution[S, R], end: End, at: Step) -> CommandOutcome[R, S]:
+
+def _choose_next(execution: Execution[S, R], step: LoopStep, result: StepResult) -> LoopStep | End:
+    """Apply the table's transition for a step's result, and return the next step or final state."""
+    execution.last_step = step
+    execution.last_result = result
+    transition = TRANSITIONS[step, result]
+    if transition.sequence is not _KEEP:
+        execution.is_deriving = transition.sequence is _DERIVE
+    return transition.then
+
+
+def _build_outcome(execution: Execution[S, R], end: End) -> CommandOutcome[R, S]:
     """Build the outcome that ``execute`` returns when a command has reached a final state."""
-    attempts = call.attempts
+    attempts = execution.attempts
     match end:
         case End.DONE:
-            if at is _RECORD:
-                return call.done(_FRESH)
+            if execution.last_step is _RECORD:
+                return execution.build_done(_FRESH)
             is_exact = all(
-                recorded is None or recorded.is_exact for recorded in call.recorded_results
+                recorded is None or recorded.is_exact for recorded in execution.recorded_results
             )
-            return call.done(ResponseSource.ORIGINAL if is_exact else ResponseSource.REBUILT)
+            return execution.build_done(
+                ResponseSource.ORIGINAL if is_exact else ResponseSource.REBUILT
+            )
         case End.GIVE_UP:
-            return _end(
-                call,
-                choose_final_state(call.last_failure, is_outcome_unknown=call.is_outcome_unknown),
-                at,
+            final_state = choose_final_state(
+                execution.last_failure, is_outcome_unknown=execution.is_outcome_unknown
             )
+            return _build_outcome(execution, final_state)
         case End.REJECTED:
-            assert call.rejection is not None
+            assert execution.rejection is not None
             return CommandRejected(
-                call.rejection, tuple([view.state for view in call.views]), attempts
+                execution.rejection, tuple([view.state for view in execution.views]), attempts
             )
         case End.KEY_REUSED:
             return KeyReused(attempts)
         case End.UNRESOLVED:
-            return Unresolved(Applied.UNKNOWN, call.detail, attempts)
+            return Unresolved(Applied.UNKNOWN, execution.detail, attempts)
         case End.UNRESOLVED_APPLIED:
-            return Unresolved(Applied.APPLIED, call.detail, attempts)
+            return Unresolved(Applied.APPLIED, execution.detail, attempts)
         case End.UNAVAILABLE:
-            return Unavailable(call.detail, attempts)
+            return Unavailable(execution.detail, attempts)
         case End.CONFLICTED:
             return Conflicted(attempts)
         case End.FAULT:
-            broken = call.broken
-            assert broken is not None
-            return Fault(broken.kind, _applied(call), broken.detail, broken.code, attempts)
+            fault = execution.fault
+            assert fault is not None
+            return Fault(
+                fault.kind, _classify_applied(execution), fault.detail, fault.code, attempts
+            )
 
 
-def _applied(call: Execution[S, R]) -> Applied:
-    if call.is_committed:
+def _classify_applied(execution: Execution[S, R]) -> Applied:
+    if execution.is_committed:
         return Applied.APPLIED
-    # The other faults come from reading a durable change beyond the attempt's expected version.
-    is_unread = call.broken is not None and call.broken.kind is FaultKind.REJECTED
-    is_unknown = call.may_commit if is_unread else bool(call.unknown)
+    # A rejected request says nothing about earlier attempts. Every other fault comes from reading a
+    # durable change beyond the expected version, so a rejected attempt can no longer commit.
+    is_request_rejected = execution.fault is not None and execution.fault.kind is FaultKind.REJECTED
+    is_unknown = execution.may_commit if is_request_rejected else bool(execution.unknown_attempts)
     return Applied.UNKNOWN if is_unknown else Applied.NOT_APPLIED

@@ -21,14 +21,14 @@ from landed.db.tables import effect_causes
 from landed.db.tables import effects as effect_rows
 from landed.inbox.events import RejectedDelivery
 from landed.inbox.receipts import NewReceipt, StoredReceipt, identity_of
-from landed.inbox.tasks import StoredEvent, event_of, stored_rows
+from landed.inbox.tasks import ReceiptRow, event_of, stored_rows
 from landed.ops.audit import Action, perform
 from landed.ops.replays.backfill import Backfill, Line, store
 from landed.ops.replays.retained import Replay, choose_handlers, load_single, result_of
 from landed.ops.replays.runs import BACKFILL, REPLAY
 from landed.worker.definitions.registry import Registry
 from landed.worker.execution.atomic_caller import run_discarded
-from landed.worker.execution.failures import Call, merge_calls
+from landed.worker.execution.failures import HandlerCall, merge_calls
 from landed.worker.transaction.derived_ids import DerivedIds
 from landed.worker.transaction.non_atomic import NonAtomicHandler
 from landed.worker.transaction.sessions import (
@@ -58,7 +58,8 @@ class DryRun:
     """
 
     def __init__(self, database: Database, registry: Registry) -> None:
-        self._database, self._registry = database, registry
+        self._database = database
+        self._registry = registry
         self._fingerprints: dict[bytes, bytes] = {}
         self.effects: dict[str, None] = {}
         self.tasks: list[str] = []
@@ -78,7 +79,8 @@ class DryRun:
         def work(db: AppConnection, call: _CallHandler) -> None:
             for arrival, result in zip(admitted.arrivals, store(db, admitted), strict=True):
                 if isinstance(arrival, NewReceipt) and isinstance(result, StoredReceipt):
-                    identity, digest = identity_of(db, arrival), arrival.fingerprint.digest
+                    identity = identity_of(db, arrival)
+                    digest = arrival.fingerprint.digest
                     if (first := self._fingerprints.get(identity)) is not None:
                         # A real run would have stored the earlier delivery of this event in the file.
                         backfill.report.counts["duplicate" if first == digest else "conflict"] += 1
@@ -114,7 +116,7 @@ class DryRun:
         """
         action = Action(action_id=uuid4(), actor=actor, reason="dry run")
 
-        def audit(db: AppConnection) -> tuple[StoredEvent, list[str]]:
+        def audit(db: AppConnection) -> tuple[ReceiptRow, list[str]]:
             event, handlers = load_single(db.conn, self._registry, receipt_id)
             perform(db, action, "event.preview", f"receipt/{receipt_id}", lambda: ({}, {}))
             return event, [handler.name for handler in handlers]
@@ -129,7 +131,8 @@ class DryRun:
         """
         for handler in self._registry.handlers.values():
             if isinstance(handler.function, AsyncHandler):
-                sessions, bind = handler.function.sessions, self._database.context.on
+                sessions = handler.function.sessions
+                bind = self._database.context.on
                 await run_discarded(sessions, lambda conn, call: work(bind(conn), call))  # noqa: B023  # awaited at once
                 return
 
@@ -145,11 +148,12 @@ class DryRun:
         self,
         db: AppConnection,
         call: _CallHandler,
-        row: StoredEvent,
+        row: ReceiptRow,
         handlers: Iterable[str],
         kind: str,
     ) -> None:
-        registry, receipt_id = self._registry, str(row.receipt_id)
+        registry = self._registry
+        receipt_id = str(row.receipt_id)
         existing = _effects_caused_only_by(db.conn, receipt_id)
         begun = db.conn.get_transaction()
         for name in handlers:
@@ -168,7 +172,9 @@ class DryRun:
                     with running_dry(), running_task(cause):
                         call(handler.function, Tx(db, cause=cause, event=event), event)
                 else:
-                    single = Call(argument=event, event=event, cause=cause, subject="", span={})
+                    single = HandlerCall(
+                        argument=event, event=event, cause=cause, subject="", span={}
+                    )
                     batch = merge_calls(handler, [single], [None])
                     with running_dry(), running_task(batch.cause):
                         call(handler.function, Tx(db, cause=batch.cause), batch.argument)

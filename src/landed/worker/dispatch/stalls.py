@@ -27,7 +27,7 @@ _ROUND: Final[ContextVar[_Round | None]] = ContextVar("landed_round", default=No
 
 
 @contextmanager
-def excused() -> Iterator[None]:
+def excluding_from_round() -> Iterator[None]:
     """Exclude the block from the current round, because it calls application code with its own timeout."""
     current = _ROUND.get() or _Round("", bool, 0.0)
     current.started_s = math.inf
@@ -65,7 +65,8 @@ class Progress:
 
     def find_stalled(self, seconds: float) -> set[str]:
         """Return the names of the loops whose current round began more than ``seconds`` ago."""
-        now_s, rounds = time.monotonic(), self._rounds.copy()
+        now_s = time.monotonic()
+        rounds = self._rounds.copy()
         for one in rounds:
             if one.is_excused():
                 one.started_s = max(one.started_s, now_s)

@@ -59,7 +59,7 @@ from landed.db.tables import tasks as task_rows
 from landed.worker.definitions.attempt_scope import HandlerError
 from landed.worker.definitions.registry import Handler
 from landed.worker.execution.failures import (
-    Call,
+    HandlerCall,
     LoadedTask,
     merge_calls,
 )
@@ -116,7 +116,7 @@ class CallTransaction(ABC):
     def begin(self, timeout_s: float) -> bool:
         """Record the work as done, and return ``False`` if the function must not run."""
 
-    def prepare_call(self, previous: Call, *, is_repeated: bool) -> Call:
+    def prepare_call(self, previous: HandlerCall, *, is_repeated: bool) -> HandlerCall:
         """Return the call to make after ``begin``. ``is_repeated`` means that ``previous`` has been made."""
         del is_repeated
         return previous
@@ -128,7 +128,8 @@ class CallTransaction(ABC):
 
     def _build_settings(self, timeout_s: float) -> str:
         # In a test's transaction, timeouts would outlast the function.
-        is_test, ms = self._db.conn.in_nested_transaction(), max(1, int(timeout_s * 1000))
+        is_test = self._db.conn.in_nested_transaction()
+        ms = max(1, int(timeout_s * 1000))
         timeouts = () if is_test else ("statement_timeout", "idle_in_transaction_session_timeout")
         return f"SELECT {_REMEMBER}" + "".join(
             f", pg_catalog.set_config('{name}', '{ms}', true)" for name in timeouts
@@ -159,7 +160,7 @@ class Invocation:
     """One call of an application's function, with the bookkeeping that commits with it."""
 
     handler: Handler
-    call: Call
+    call: HandlerCall
     traced: Callable[[], AbstractContextManager[SpanUpdater]]
     create_transaction: Callable[[AppConnection], CallTransaction]
     timeout_s: float
@@ -178,7 +179,8 @@ class Invocation:
 
     def begin(self, db: AppConnection) -> tuple[CallTransaction, bool]:
         """Begin the bookkeeping, and return it and whether the function is called next."""
-        is_repeated, self.is_committing = self.has_started, False
+        is_repeated = self.has_started
+        self.is_committing = False
         transaction = self.create_transaction(db)
         self.due_s = time.monotonic() + self.timeout_s
         self.has_started = transaction.begin(self.timeout_s)
@@ -240,7 +242,9 @@ class HandlerTransaction(CallTransaction):
         Return ``False`` if they have finished before or this worker has lost their leases, so that the
         handler must not run. The tasks stay locked, so that no other worker can claim them.
         """
-        db, token, ids = self._db, self._batch[0].claim.token, self._ids()
+        db = self._db
+        token = self._batch[0].claim.token
+        ids = self._ids()
         if not is_postgres(db.conn.dialect):
             return tasks.mark_done(db, ids[0], token)
         is_test = db.conn.in_nested_transaction()  # such a transaction never commits
@@ -256,7 +260,7 @@ class HandlerTransaction(CallTransaction):
         self._ends_at_commit = bool(row[-1]) and not is_test
         return bool(row[-1])
 
-    def prepare_call(self, previous: Call, *, is_repeated: bool) -> Call:
+    def prepare_call(self, previous: HandlerCall, *, is_repeated: bool) -> HandlerCall:
         """Return the call for the marked tasks. A repeated one decodes its arguments again."""
         handler = self._batch[0].handler
         if handler.limits.batch is not None:
@@ -325,7 +329,8 @@ async def run_in_session(
 
     def run(sync: Session) -> None:
         if is_new:
-            db, call = database.context.on(begun.conn), task.call
+            db = database.context.on(begun.conn)
+            call = task.call
             tx = Tx(db, cause=call.cause, event=call.event, session=sync, finish=finish)
             _call(task, partial(handler, session, tx))
         else:
