@@ -22,8 +22,7 @@ from landed.cli import app as door_of_cli
 from landed.effects.store import records as contracts
 from landed.effects.store import records as effects
 from tests.ops.test_incidents import create_unknown_outcome
-from tests.support import forked
-from tests.support import work_records as worker_lives
+from tests.support import forked, work_records
 from tests.support.async_drivers import async_url
 from tests.support.databases import APP_NAME, AppDb, on_postgres, on_sqlite
 from tests.support.deliveries import SECRET, TYPE, sign
@@ -137,8 +136,8 @@ def test_the_cli_can_show_retry_discard_and_explain_a_quarantined_event(
 
 def test_the_cli_lists_an_unknown_outcome_and_requests_its_lookup(cli: Cli, app_db: AppDb):
     def make_unknown(conn):
-        contracts.register(app_db.on(conn), worker_lives.API, worker_lives.REPLAYS)
-        made = effects.request(app_db.on(conn), worker_lives.intent("k1")).effect_id
+        contracts.register(app_db.on(conn), work_records.API, work_records.REPLAYS)
+        made = effects.request(app_db.on(conn), work_records.intent("k1")).effect_id
         conn.execute(
             update(effect_rows)
             .where(effect_rows.c.effect_id == made)

@@ -20,7 +20,7 @@ from landed import ReceivedEvent, Result
 from landed.ops import activity
 from landed.outbox import Delivered, NotDelivered
 from tests.dashboard.test_api import page_of, press
-from tests.support import work_records as worker_lives
+from tests.support import work_records
 from tests.support.databases import AppDb, on_sqlite
 from tests.support.internals import audit_log, effects
 from tests.support.internals import tasks as task_rows
@@ -165,7 +165,7 @@ async def test_the_activity_list_shows_every_kind_of_work_with_its_state_and_fil
         with shop.sessions.begin() as db:
             shop.ship.later(db, "now")
         shop.db.transact(
-            lambda conn: worker_lives.claim(
+            lambda conn: work_records.claim(
                 shop.db.on(conn), queue="handle", owner="w", limit=1, lease_us=10**10
             )
         )

@@ -28,7 +28,7 @@ from landed._internal import keys as payload_keys
 from landed.db.key_values import DIGEST_KEY_CHECK
 from landed.inbox import receipts
 from landed.inbox.classification import QuarantinedEvent, QuarantineReason
-from tests.support import work_records as worker_lives
+from tests.support import work_records
 from tests.support.databases import AppDb, on_postgres
 from tests.support.internals import audit_log, meta, run, tables
 from tests.support.internals import tasks as task_rows
@@ -126,7 +126,7 @@ async def test_no_table_contains_a_payload_in_plain_text(
         raise ValueError(f"no mail box {to}")
 
     aside = QuarantinedEvent(QuarantineReason.SCHEMA_INVALID, f"{PERSON} is no number")
-    sent = worker_lives.arrival("e", f'"{PERSON}"'.encode(), disposition=aside)
+    sent = work_records.arrival("e", f'"{PERSON}"'.encode(), disposition=aside)
     async with shop:
         for id, event in (("ch_1", "evt_1"), ("ch_bad", "evt_2")):
             assert await shop.deliver("charge.refunded", refund(id), event) == 200

@@ -44,7 +44,7 @@ from landed.ops.monitoring import metrics
 from landed.ops.triage.incidents import IncidentList
 from landed.worker.definitions.registry import Registry
 from landed.worker.store import tasks as outbox
-from tests.support import work_records as worker_lives
+from tests.support import work_records
 from tests.support.databases import AppDb, on_postgres, on_sqlite
 from tests.support.internals import finished_tasks
 from tests.support.transactions import transact
@@ -71,7 +71,7 @@ class Counted:
         self.seen: dict[str, tuple[int, int]] = {}
 
     def path(self, name, *works):
-        with worker_lives.statements(self.db.engine) as ran:
+        with work_records.statements(self.db.engine) as ran:
             results = [self.db.transact(work) for work in works]
         assert name not in self.seen
         self.seen[name] = (len(ran), len(works))
@@ -92,21 +92,21 @@ def test_each_operation_runs_the_documented_number_of_statements(app_db):
 def _receive(c):
     keep = lambda *arrivals: lambda conn: receipts.store_receipts(c.app_context.on(conn), arrivals)  # noqa: E731
     aside = QuarantinedEvent(QuarantineReason.UNSUPPORTED_TYPE, "new")
-    c.path("new event, one handler", keep(*(worker_lives.arrival(f"e{n}") for n in range(5))))
+    c.path("new event, one handler", keep(*(work_records.arrival(f"e{n}") for n in range(5))))
     c.path(
         "new event, with an order key",
-        keep(*(worker_lives.arrival(f"s{n}", order_key=f"k{n}") for n in range(5))),
+        keep(*(work_records.arrival(f"s{n}", order_key=f"k{n}") for n in range(5))),
     )
-    c.path("duplicate event", keep(*(worker_lives.arrival(f"e{n}") for n in range(5))))
-    c.path("same event with another payload, first time", keep(worker_lives.arrival("e0", b"{}")))
-    c.path("the same conflict again", keep(worker_lives.arrival("e0", b"{}")))
-    c.path("quarantined event", keep(worker_lives.arrival("q", disposition=aside)))
+    c.path("duplicate event", keep(*(work_records.arrival(f"e{n}") for n in range(5))))
+    c.path("same event with another payload, first time", keep(work_records.arrival("e0", b"{}")))
+    c.path("the same conflict again", keep(work_records.arrival("e0", b"{}")))
+    c.path("quarantined event", keep(work_records.arrival("q", disposition=aside)))
 
 
 def _handle(c):
     def handling(intent):
         claim = c.do(
-            lambda conn: worker_lives.claim(
+            lambda conn: work_records.claim(
                 c.app_context.on(conn), queue="handle", owner="w", limit=1
             )
         )
@@ -120,12 +120,12 @@ def _handle(c):
 
     order = effects.OrderedEffect(domain="d", key="k", version=None, policy=OrderPolicy.STRICT)
     c.do(lambda conn: metadata.installation(c.app_context.on(conn)))  # read once by a process
-    c.path("handler that enqueues one effect", handling(worker_lives.intent("plain")))
+    c.path("handler that enqueues one effect", handling(work_records.intent("plain")))
     c.path(
         "handler that enqueues one ordered effect",
-        handling(worker_lives.intent("ordered", order=order)),
+        handling(work_records.intent("ordered", order=order)),
     )
-    c.path("handler that enqueues an existing effect", handling(worker_lives.intent("plain")))
+    c.path("handler that enqueues an existing effect", handling(work_records.intent("plain")))
 
     messages = [
         outbox.NewTask(
@@ -142,7 +142,7 @@ def _handle(c):
 
     def take(conn):
         held.extend(
-            worker_lives.claim(c.app_context.on(conn), queue="publish:d", owner="w", limit=9)
+            work_records.claim(c.app_context.on(conn), queue="publish:d", owner="w", limit=9)
         )
         assert len(held) == 5
 
@@ -154,31 +154,31 @@ def _handle(c):
 
 def _attempt(c):
     def requested(key):
-        made = c.do(lambda conn: effects.request(c.app_context.on(conn), worker_lives.intent(key)))
-        return c.do(lambda conn: worker_lives.seen(conn, made.effect_id))
+        made = c.do(lambda conn: effects.request(c.app_context.on(conn), work_records.intent(key)))
+        return c.do(lambda conn: work_records.seen(conn, made.effect_id))
 
     def begun(effect):
         return c.do(
             lambda conn: beginning.begin(
-                c.app_context.on(conn), effect, worker_lives.REPLAYS, worker="w"
+                c.app_context.on(conn), effect, work_records.REPLAYS, worker="w"
             )
         )
 
-    def end(key, response, delays=worker_lives.DELAYS):
+    def end(key, response, delays=work_records.DELAYS):
         effect = begun(requested(key)).effect
-        return lambda conn: worker_lives.end_attempt(
-            c.app_context.on(conn), effect, worker_lives.REPLAYS, response, delays=delays
+        return lambda conn: work_records.end_attempt(
+            c.app_context.on(conn), effect, work_records.REPLAYS, response, delays=delays
         )
 
     first = requested("first")
     c.path(
         "attempt begins",
         lambda conn: beginning.begin(
-            c.app_context.on(conn), first, worker_lives.REPLAYS, worker="w"
+            c.app_context.on(conn), first, work_records.REPLAYS, worker="w"
         ),
     )
     success = Success(b"ok", "r", "200")
-    reported = structs.replace(worker_lives.DELAYS, done_handlers=("paid",))
+    reported = structs.replace(work_records.DELAYS, done_handlers=("paid",))
     c.path("attempt ends in success", end("a", success))
     c.path("attempt ends in success, with a `done` function", end("b", success, reported))
     c.path("attempt ends with an unknown outcome", end("c", Ambiguous("reset")))
@@ -187,19 +187,19 @@ def _attempt(c):
     c.path(
         "attempt is recovered",
         lambda conn: ending.abandon(
-            c.app_context.on(conn), open_one, worker_lives.REPLAYS, delays=worker_lives.DELAYS
+            c.app_context.on(conn), open_one, work_records.REPLAYS, delays=work_records.DELAYS
         ),
     )
 
     def lookup(key, response):
-        unknown = c.do(lambda conn: worker_lives.unknown_effect(c.app_context.on(conn), key))
+        unknown = c.do(lambda conn: work_records.unknown_effect(c.app_context.on(conn), key))
         return lambda conn: lookups.record_lookup(
             c.app_context.on(conn),
             unknown,
-            worker_lives.REPLAYS,
+            work_records.REPLAYS,
             response,
             evidence=lookups.Evidence(method=Method.LOOKUP),
-            delays=worker_lives.DELAYS,
+            delays=work_records.DELAYS,
         )
 
     c.path("lookup that finds it", lookup("f", Present(b"ok")))
@@ -318,13 +318,13 @@ AGES_US = 10**17
 """Longer than any row has been there."""
 _TIMED = {
     "claim": lambda app_context: (
-        lambda conn: worker_lives.claim(app_context.on(conn), queue="handle", owner="w", limit=10)
+        lambda conn: work_records.claim(app_context.on(conn), queue="handle", owner="w", limit=10)
     ),
     "begin": lambda app_context: (
         lambda conn: beginning.begin(
             app_context.on(conn),
-            effect_view.view_by_key(app_context.on(conn), worker_lives.API, "collect", "t"),
-            worker_lives.REPLAYS,
+            effect_view.view_by_key(app_context.on(conn), work_records.API, "collect", "t"),
+            work_records.REPLAYS,
             worker="w",
         )
     ),
@@ -333,12 +333,12 @@ _TIMED = {
         lambda conn: state_changes.after_move(
             app_context.on(conn),
             structs.replace(
-                effect_view.view_by_key(app_context.on(conn), worker_lives.API, "collect", "t"),
+                effect_view.view_by_key(app_context.on(conn), work_records.API, "collect", "t"),
                 order_policy=OrderPolicy.LATEST_WINS.value,
             ),
-            worker_lives.REPLAYS,
+            work_records.REPLAYS,
             EffectState.CONFIRMED,
-            delays=worker_lives.DELAYS,
+            delays=work_records.DELAYS,
         )
     ),
     "overdue": lambda app_context: lambda conn: ending.find_overdue(app_context.on(conn), limit=10),
@@ -362,9 +362,9 @@ def _sweep(db, age_us):
 
 
 def _send_several(db):
-    ids = [effects.request(db, worker_lives.intent(key)).effect_id for key in "xyz"]
-    requested = [(effect, worker_lives.REPLAYS) for effect in effect_view.views(db.conn, ids)]
-    rest = worker_lives.REPLAYS, Success(b"ok"), worker_lives.DELAYS, 1
+    ids = [effects.request(db, work_records.intent(key)).effect_id for key in "xyz"]
+    requested = [(effect, work_records.REPLAYS) for effect in effect_view.views(db.conn, ids)]
+    rest = work_records.REPLAYS, Success(b"ok"), work_records.DELAYS, 1
     begun = beginning.begin_all(db, requested, worker="w")
     ending.end_all(db, [ending.FinishedAttempt(one.effect, *rest) for one in begun])
 
@@ -378,7 +378,7 @@ def _look_at_time(db):
 
 
 def _look_at_versions(db):
-    effect = effect_view.view_by_key(db, worker_lives.API, "collect", "t")
+    effect = effect_view.view_by_key(db, work_records.API, "collect", "t")
     ordering.newer_confirmed_us(db.conn, effect)
     ordering.is_overtaken(db.conn, effect, SimpleNamespace(tombstone=True, fence=None))
     ordering.is_newer_waiting(db.conn, effect)
@@ -391,15 +391,15 @@ def walks(db, rows, *, level="2"):
 
     def some(conn):
         receipts.store_receipts(
-            app_context.on(conn), [worker_lives.arrival(f"e{n}") for n in range(20)]
+            app_context.on(conn), [work_records.arrival(f"e{n}") for n in range(20)]
         )
-        worker_lives.unknown_effect(app_context.on(conn), "d")
+        work_records.unknown_effect(app_context.on(conn), "d")
         order = effects.OrderedEffect(domain="d", key="k", version=10**7, policy=OrderPolicy.STRICT)
-        requested = effects.request(app_context.on(conn), worker_lives.intent("s", order=order))
-        worker_lives.begun(app_context.on(conn), requested.effect_id)
-        worker_lives.confirmed(app_context.on(conn), "c")
+        requested = effects.request(app_context.on(conn), work_records.intent("s", order=order))
+        work_records.begun(app_context.on(conn), requested.effect_id)
+        work_records.confirmed(app_context.on(conn), "c")
         later = replace(order, version=10**7 + 1)
-        effects.request(app_context.on(conn), worker_lives.intent("t", order=later))
+        effects.request(app_context.on(conn), work_records.intent("t", order=later))
 
     def disable_autovacuum(conn):
         # With statistics that show a table of one page, the planner rightly scans it.

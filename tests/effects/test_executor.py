@@ -17,8 +17,7 @@ from landed.effects.loops.executor import Executor
 from landed.effects.rules.states import Ambiguous, EffectState, InFlight, NotExecuted, Success
 from landed.effects.store import attempts as ending
 from landed.effects.store.records import effect_queue
-from tests.support import manual_worker as workers
-from tests.support import work_records as worker_lives
+from tests.support import manual_worker, work_records
 from tests.support.databases import on_postgres
 from tests.support.fake_api import fake_apis
 from tests.support.internals import SystemClock
@@ -27,7 +26,7 @@ from tests.support.sample_app import until
 
 async def test_every_attempt_sends_the_stored_bytes_and_key(app_db):
     with fake_apis(faults=deque(["status:429", "status:429"])) as far:
-        async with workers.acme(app_db, far) as acme:
+        async with manual_worker.acme(app_db, far) as acme:
             effect_id = acme.ask("k1")
             effect = await acme.settle(effect_id)
             assert effect.state is EffectState.CONFIRMED
@@ -60,7 +59,7 @@ async def test_an_effects_outcome_is_stored_even_if_its_text_has_characters_that
             raise result
         return result
 
-    async with workers.acme(app_db, send=send) as acme:
+    async with manual_worker.acme(app_db, send=send) as acme:
         effect_id = acme.ask("k1")
         await acme.executor.run_once()
         assert acme.see(effect_id).state is state
@@ -81,7 +80,7 @@ async def test_a_received_outcome_is_stored_although_the_worker_is_cancelled(app
         ):  # the sender has returned, nothing is written yet
             asyncio.current_task().cancel()
 
-    async with workers.acme(app_db, send=send, on_event=cancel) as acme:
+    async with manual_worker.acme(app_db, send=send, on_event=cancel) as acme:
         effect_id = acme.ask("k1")
         with pytest.raises(asyncio.CancelledError):
             await acme.executor.run_once()
@@ -104,7 +103,7 @@ async def test_an_attempt_sends_nothing_if_the_commit_that_starts_it_has_an_unkn
         return made
 
     with fake_apis() as far:
-        async with workers.acme(app_db, far) as acme:
+        async with manual_worker.acme(app_db, far) as acme:
             effect_id = acme.ask("k1")
             monkeypatch.setattr(Database, "transact", transact)
             with pytest.raises(StorageError):
@@ -120,14 +119,14 @@ async def test_an_attempt_sends_nothing_if_the_commit_that_starts_it_has_an_unkn
 
 async def test_no_database_connection_is_held_while_an_effect_waits_for_its_response(app_db):
     with fake_apis(fault="wait") as far:
-        async with workers.acme(app_db, far) as acme:
+        async with manual_worker.acme(app_db, far) as acme:
             single = app_db.open(pool_size=1)
             single.pool._max_overflow = 0
             single.pool._timeout = 5
             worker_context = replace(
                 acme.worker_context, database=Database(single, acme.worker_context.database.context)
             )
-            executor = Executor(worker_context, worker_lives.API, acme.hosts)
+            executor = Executor(worker_context, work_records.API, acme.hosts)
             effect_id = acme.ask("k1")
             running = asyncio.ensure_future(executor.run_once())
             await until(lambda: len(far.requests) == 1)
@@ -143,13 +142,13 @@ async def test_no_database_connection_is_held_while_an_effect_waits_for_its_resp
 async def test_a_workers_clock_affects_neither_leases_nor_due_times(app_db, off_s):
     """On PostgreSQL; on SQLite every worker is on one machine and shares its clock."""
 
-    wrong = workers.Turned(int(SystemClock().wall_ms() + off_s * 1000))
-    async with workers.acme(app_db, clock=wrong) as acme:
+    wrong = manual_worker.Turned(int(SystemClock().wall_ms() + off_s * 1000))
+    async with manual_worker.acme(app_db, clock=wrong) as acme:
         acme.ask("k1")
-        queue = effect_queue(worker_lives.API)
+        queue = effect_queue(work_records.API)
 
         def claim(db):
-            return worker_lives.claim(db, queue=queue, owner="w", limit=5, lease_us=60_000_000)
+            return work_records.claim(db, queue=queue, owner="w", limit=5, lease_us=60_000_000)
 
         app_context = acme.worker_context.database.context
         assert len(app_db.transact(lambda conn: claim(app_context.on(conn)))) == 1
@@ -161,9 +160,9 @@ async def test_crash_recovery_rechecks_that_an_attempt_is_overdue_before_abandon
     app_db, monkeypatch
 ):
     """What it found overdue was resent meanwhile: the newer attempt is in time."""
-    async with workers.acme(app_db, send=workers.forever) as acme:
+    async with manual_worker.acme(app_db, send=manual_worker.forever) as acme:
         effect_id = acme.ask("k1")
-        app_db.call(worker_lives.begun, effect_id, acme.contract)
+        app_db.call(work_records.begun, effect_id, acme.contract)
         monkeypatch.setattr(ending, "find_overdue", lambda *_args, **_more: [effect_id])
         assert await acme.rescuer.run_once() == 0
         assert acme.see(effect_id).state is EffectState.SENDING
@@ -195,7 +194,7 @@ async def test_outcomes_are_stored_one_by_one_after_their_batch_commit_fails(
         return await real(worker_context, work)
 
     with fake_apis() as far:
-        async with workers.acme(app_db, far) as acme:
+        async with manual_worker.acme(app_db, far) as acme:
             ids = acme.enqueue_many(f"k{n}" for n in range(MANY))
             made = await acme.executor.take(MANY)
             monkeypatch.setattr(Database, "transact", transact)
@@ -240,7 +239,7 @@ async def test_a_success_confirms_an_effect_even_if_its_attempt_was_abandoned_an
         raise StorageError("the connection broke", is_outcome_known=False)
 
     monkeypatch.setattr(attempt_runner.AttemptRunner, "_store_group", fails)
-    async with workers.acme(app_db, send=send, contract=worker_lives.NOTHING) as acme:
+    async with manual_worker.acme(app_db, send=send, contract=work_records.NOTHING) as acme:
         ids = acme.enqueue_many("ab")
         made = await acme.executor.take(2)
         acme.outdate(ids[0])
@@ -255,7 +254,7 @@ async def test_a_worker_keeps_received_effect_outcomes_during_a_database_outage_
 ):
     """Without a lookup, a discarded response would leave the outcome permanently unknown."""
     with fake_apis() as far:
-        async with workers.acme(app_db, far, contract=worker_lives.NOTHING) as acme:
+        async with manual_worker.acme(app_db, far, contract=work_records.NOTHING) as acme:
             ids = acme.enqueue_many(f"k{n}" for n in range(MANY))
             away = Away(monkeypatch, tries=50)
             await acme.executor.run_once()
@@ -266,7 +265,7 @@ async def test_a_worker_keeps_received_effect_outcomes_during_a_database_outage_
 async def test_a_stopping_worker_does_not_wait_for_an_unavailable_database(app_db, monkeypatch):
     monkeypatch.setattr(attempt_runner, "SHUTDOWN_S", 0.0)
     with fake_apis() as far:
-        async with workers.acme(app_db, far) as acme:
+        async with manual_worker.acme(app_db, far) as acme:
             ids = acme.enqueue_many(f"k{n}" for n in range(MANY))
             away = Away(monkeypatch, tries=None)
             working = asyncio.create_task(acme.executor.run_once())

@@ -11,18 +11,17 @@ from landed.effects.rules.states import EffectState, Inconclusive, Present
 from landed.effects.rules.transitions import OrderPolicy
 from landed.effects.store.records import effect_queue
 from landed.worker.store import claims
-from tests.support import manual_worker as workers
-from tests.support import work_records as worker_lives
+from tests.support import manual_worker, work_records
 from tests.support.fake_api import fake_apis
 from tests.support.internals import tasks as task_rows
 
-RESEND_ONLY = replace(worker_lives.REPLAYS, lookup=None)
+RESEND_ONLY = replace(work_records.REPLAYS, lookup=None)
 
 
 @pytest.mark.parametrize("fault", ["drop", "lose"])
 async def test_without_key_or_lookup_the_effect_stays_unknown_and_opens_an_incident(app_db, fault):
     with fake_apis(has_keys=False, faults=deque([fault])) as far:
-        async with workers.acme(app_db, far, contract=worker_lives.NOTHING) as acme:
+        async with manual_worker.acme(app_db, far, contract=work_records.NOTHING) as acme:
             effect_id = acme.ask("k1")
             await acme.executor.run_once()
             for _ in range(25):
@@ -38,7 +37,7 @@ async def test_without_key_or_lookup_the_effect_stays_unknown_and_opens_an_incid
 
 async def test_an_effect_is_not_resent_after_an_idempotency_key_conflict(app_db):
     with fake_apis(fault="status:422") as far:
-        async with workers.acme(app_db, far, contract=RESEND_ONLY) as acme:
+        async with manual_worker.acme(app_db, far, contract=RESEND_ONLY) as acme:
             effect_id = acme.ask("k1")
             effect = await acme.settle(effect_id)
             assert (effect.state, effect.reason) == (EffectState.UNKNOWN, "key_conflict")
@@ -65,7 +64,7 @@ async def test_a_lookup_result_with_unstorable_characters_is_still_stored(app_db
         return found
 
     with fake_apis(faults=deque(["lose"])) as far:
-        async with workers.acme(app_db, far, contract=worker_lives.LOOKUP_ONLY) as acme:
+        async with manual_worker.acme(app_db, far, contract=work_records.LOOKUP_ONLY) as acme:
             acme.collect.run_lookup = look
             effect_id = acme.ask("k1")
             await acme.executor.run_once()
@@ -78,7 +77,7 @@ async def test_an_effect_answered_with_202_accepted_opens_an_incident_if_no_resu
     app_db,
 ):
     with fake_apis(faults=deque(["status:202"])) as far:
-        async with workers.acme(app_db, far) as acme:
+        async with manual_worker.acme(app_db, far) as acme:
             effect_id = acme.ask("k1")
             await acme.executor.run_once()
             await acme.housekeeper.run_once()
@@ -93,10 +92,10 @@ async def test_a_paused_api_gets_lookups_but_no_attempts(app_db):
     from landed.worker.store import pauses
 
     with fake_apis(faults=deque(["drop"])) as far:
-        async with workers.acme(app_db, far) as acme:
+        async with manual_worker.acme(app_db, far) as acme:
             effect_id = acme.ask("k1")
             await acme.executor.run_once()
-            queue = effect_queue(worker_lives.API)
+            queue = effect_queue(work_records.API)
             app_db.call(pauses.pause, queue, by="ann", why="incident")
             await acme.reconciler.run_once()
             assert len(far.lookups) == 1
@@ -112,8 +111,8 @@ async def test_a_lookup_resolves_an_older_effect_once_a_newer_version_passed_the
     app_db, fault, state
 ):
     with fake_apis(has_fence=True, faults=deque([fault])) as far:
-        async with workers.acme(
-            app_db, far, contract=worker_lives.FENCED, policy=OrderPolicy.LATEST_WINS
+        async with manual_worker.acme(
+            app_db, far, contract=work_records.FENCED, policy=OrderPolicy.LATEST_WINS
         ) as acme:
             older = acme.ask("old", version=1)
             await acme.executor.run_once()

@@ -14,7 +14,7 @@ from landed._internal.fences import FenceText
 from landed.effects.call.client import RequestRecorder
 from landed.effects.network.transport import SendDeadline, is_public, pin_public_address
 from landed.effects.rules.states import Ambiguous, NotSent
-from tests.support import work_records as worker_lives
+from tests.support import work_records
 from tests.support.fake_api import fake_apis
 from tests.support.internals import SystemClock
 
@@ -24,7 +24,7 @@ async def send(url, *, api=None, timeout_s=5.0, body=b'{"id": "i1", "key": "k1"}
     provider = api or Api("acme")
     recorder = RequestRecorder(
         provider,
-        worker_lives.REPLAYS,
+        work_records.REPLAYS,
         key=uuid.UUID(int=2),
         deadline=SendDeadline(SystemClock(), SystemClock().monotonic_ms() + timeout_s * 1000),
         headers={"Idempotency-Key": "k1"},

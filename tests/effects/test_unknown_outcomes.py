@@ -28,8 +28,7 @@ from landed.effects.store.records import view
 from landed.ops import audit as actions
 from landed.ops.monitoring import invariants
 from landed.ops.triage import effect_actions
-from tests.support import manual_worker as workers
-from tests.support import work_records as worker_lives
+from tests.support import manual_worker, work_records
 from tests.support.databases import on_postgres
 from tests.support.internals import (
     ActionRejectedError,
@@ -51,50 +50,50 @@ def action():
     return actions.Action(action_id=uuid4(), actor="ann", reason="ticket 7")
 
 
-def case(effect, contract=worker_lives.REPLAYS):
-    return effect_actions.EffectToChange(effect.effect_id, contract, worker_lives.DELAYS)
+def case(effect, contract=work_records.REPLAYS):
+    return effect_actions.EffectToChange(effect.effect_id, contract, work_records.DELAYS)
 
 
-def enqueue(db, key="k", contract=worker_lives.REPLAYS, **more):
-    return db.call(effects.request, worker_lives.intent(key, contract=contract, **more))
+def enqueue(db, key="k", contract=work_records.REPLAYS, **more):
+    return db.call(effects.request, work_records.intent(key, contract=contract, **more))
 
 
-def begin(db, requested, contract=worker_lives.REPLAYS):
-    return db.call(worker_lives.begun, requested.effect_id, contract)
+def begin(db, requested, contract=work_records.REPLAYS):
+    return db.call(work_records.begun, requested.effect_id, contract)
 
 
-def end(db, begun, result, contract=worker_lives.REPLAYS, number=None, delays=worker_lives.DELAYS):
+def end(db, begun, result, contract=work_records.REPLAYS, number=None, delays=work_records.DELAYS):
     return db.call(
-        worker_lives.end_attempt, begun.effect, contract, result, delays=delays, attempt_no=number
+        work_records.end_attempt, begun.effect, contract, result, delays=delays, attempt_no=number
     )
 
 
 def abandon(db, begun):
     def work(conn):
         conn.execute(update(effect_rows).values(send_deadline=0))
-        effect = worker_lives.seen(conn, begun.effect.effect_id)
+        effect = work_records.seen(conn, begun.effect.effect_id)
         assert ending.find_overdue(db.on(conn), limit=9) == [effect.effect_id]
-        return ending.abandon(db.on(conn), effect, worker_lives.REPLAYS, delays=worker_lives.DELAYS)
+        return ending.abandon(db.on(conn), effect, work_records.REPLAYS, delays=work_records.DELAYS)
 
     return db.transact(work)
 
 
-def lookup(db, effect, result, contract=worker_lives.REPLAYS, method=Method.LOOKUP):
+def lookup(db, effect, result, contract=work_records.REPLAYS, method=Method.LOOKUP):
     return db.transact(
         lambda conn: lookups.record_lookup(
             db.on(conn),
-            worker_lives.seen(conn, effect.effect_id),
+            work_records.seen(conn, effect.effect_id),
             contract,
             result,
             evidence=lookups.Evidence(method=method),
-            delays=worker_lives.DELAYS,
+            delays=work_records.DELAYS,
         )
     )
 
 
 def now(db, effect):
     with db.engine.connect() as conn:
-        return worker_lives.seen(conn, effect.effect_id)
+        return work_records.seen(conn, effect.effect_id)
 
 
 def queues(db):
@@ -114,7 +113,7 @@ def test_a_late_success_wins_over_a_failed_retry_however_their_commits_are_batch
         second = begin(app_db, first.effect)
         finished = {
             name: ending.FinishedAttempt(
-                begun.effect, worker_lives.REPLAYS, result, worker_lives.DELAYS, begun.attempt_no
+                begun.effect, work_records.REPLAYS, result, work_records.DELAYS, begun.attempt_no
             )
             for name, begun, result in (("late", first, Success(b"ok")), ("retry", second, outcome))
         }
@@ -131,9 +130,9 @@ def test_a_late_success_wins_over_a_failed_retry_however_their_commits_are_batch
 @pytest.mark.parametrize("order", [(1, 2), (2, 1)])
 def test_two_successes_open_an_incident_unless_the_api_deduplicates(app_db, order):
     cases = {
-        "duplicate": (worker_lives.LOOKUP_ONLY, Success(b"ok")),
-        "deduplicated": (worker_lives.REPLAYS, Success(b"ok")),
-        "retry not sent": (worker_lives.LOOKUP_ONLY, NotSent("refused")),
+        "duplicate": (work_records.LOOKUP_ONLY, Success(b"ok")),
+        "deduplicated": (work_records.REPLAYS, Success(b"ok")),
+        "retry not sent": (work_records.LOOKUP_ONLY, NotSent("refused")),
     }
     keys = {}
     for key, (contract, retried) in cases.items():
@@ -146,7 +145,7 @@ def test_two_successes_open_an_incident_unless_the_api_deduplicates(app_db, orde
             end(app_db, *ends[number], contract)
         assert now(app_db, first.effect).state is EffectState.CONFIRMED
     with app_db.engine.connect() as conn:
-        opened = [(keys[row["subject_id"]], row["kind"]) for row in worker_lives.open_reviews(conn)]
+        opened = [(keys[row["subject_id"]], row["kind"]) for row in work_records.open_reviews(conn)]
     assert opened == [("duplicate", "duplicate")]
 
 
@@ -210,7 +209,7 @@ def test_a_success_reported_for_a_rejected_effect_opens_an_incident_and_keeps_it
 def test_cancelling_an_unknown_effect_whose_api_has_no_tombstones_raises_and_suggests_manual_resolution(
     app_db,
 ):
-    effect = app_db.call(worker_lives.unknown_effect, "k")
+    effect = app_db.call(work_records.unknown_effect, "k")
     with pytest.raises(ActionRejectedError, match="resolve the effect manually"):
         app_db.call(effect_actions.cancel, action(), case(effect))
 
@@ -235,7 +234,7 @@ def test_an_effect_cancelled_during_an_attempt_gets_its_state_from_that_attempts
 def test_an_operators_resolution_of_an_unknown_effect_needs_evidence_and_is_recorded_as_manual(
     app_db,
 ):
-    effect = app_db.call(worker_lives.unknown_effect, "k")
+    effect = app_db.call(work_records.unknown_effect, "k")
     with pytest.raises(ActionRejectedError, match="other than the actor"):
         app_db.call(
             effect_actions.resolve_manually,
@@ -262,7 +261,7 @@ def test_an_operators_resolution_of_an_unknown_effect_needs_evidence_and_is_reco
 
 @pytest.mark.parametrize("verb", ["requeue", "cancel", "reconcile"])
 def test_operator_actions_are_rejected_for_a_terminal_effect(app_db, verb):
-    effect = app_db.call(worker_lives.confirmed, "k")
+    effect = app_db.call(work_records.confirmed, "k")
     with pytest.raises(ActionRejectedError, match="it is confirmed"):
         app_db.call(getattr(effect_actions, verb), action(), case(effect))
 
@@ -272,30 +271,30 @@ def test_crash_recovery_with_a_stale_read_does_not_change_a_confirmed_effect(app
     stale = now(app_db, begun.effect)
     end(app_db, begun, Success(b"ok", None, "200"))
     before = now(app_db, begun.effect)
-    assert not app_db.call(ending.abandon, stale, worker_lives.REPLAYS, delays=worker_lives.DELAYS)
+    assert not app_db.call(ending.abandon, stale, work_records.REPLAYS, delays=work_records.DELAYS)
     assert now(app_db, begun.effect) == before
 
 
 def test_a_lookup_result_from_before_a_resend_does_not_change_the_effect(app_db):
     """Same state, other attempt: an absence found before the resend proves nothing after it."""
-    stale = app_db.call(worker_lives.unknown_effect, "k")
+    stale = app_db.call(work_records.unknown_effect, "k")
     end(app_db, begin(app_db, stale), Ambiguous("reset again"))
     before = now(app_db, stale)
     assert (before.state, before.attempt_no) == (stale.state, 2)
     app_db.call(
         lookups.record_lookup,
         stale,
-        worker_lives.REPLAYS,
+        work_records.REPLAYS,
         Absent("expiry"),
         evidence=lookups.Evidence(method=Method.LOOKUP),
-        delays=worker_lives.DELAYS,
+        delays=work_records.DELAYS,
     )
     assert now(app_db, stale) == before
 
 
 @on_postgres
 async def test_a_late_success_that_races_with_a_new_attempt_is_not_lost(app_db, monkeypatch):
-    async with workers.acme(app_db) as acme:
+    async with manual_worker.acme(app_db) as acme:
         app_context, contract = acme.worker_context.database.context, acme.contract
         effect_id = acme.ask("k")
 
@@ -308,11 +307,11 @@ async def test_a_late_success_that_races_with_a_new_attempt_is_not_lost(app_db, 
 
         def end(effect, response, **which):
             return app_db.call(
-                worker_lives.end_attempt,
+                work_records.end_attempt,
                 effect,
                 contract,
                 response,
-                delays=worker_lives.DELAYS,
+                delays=work_records.DELAYS,
                 **which,
             )
 
@@ -320,7 +319,7 @@ async def test_a_late_success_that_races_with_a_new_attempt_is_not_lost(app_db, 
         acme.outdate(effect_id)
         assert app_db.transact(
             lambda c: ending.abandon(
-                app_context.on(c), view(c, effect_id), contract, delays=worker_lives.DELAYS
+                app_context.on(c), view(c, effect_id), contract, delays=work_records.DELAYS
             )
         )
         assert acme.see(effect_id).state is EffectState.UNKNOWN

@@ -11,7 +11,7 @@ from landed.inbox import receipts
 from landed.inbox.classification import QuarantinedEvent, QuarantineReason, SourceConfig
 from landed.ops import audit as actions
 from landed.worker.transaction.sessions import Cause
-from tests.support import work_records as worker_lives
+from tests.support import work_records
 from tests.support.internals import all_tasks
 from tests.support.internals import quarantine as quarantine_rows
 from tests.support.internals import receipts as receipt_rows
@@ -32,7 +32,7 @@ def perform(reason="looked at it", actor="ann", id=None):
 
 
 def set_aside(db, id="e", **more):
-    arrival = worker_lives.arrival(
+    arrival = work_records.arrival(
         id, disposition=QuarantinedEvent(QuarantineReason.UNSUPPORTED_TYPE, "new"), **more
     )
     return db.transact(lambda conn: receipts.store_receipts(db.on(conn), [arrival]))[0].receipt_id
@@ -64,7 +64,7 @@ def test_releasing_a_quarantined_event_whose_type_is_now_ignored_finishes_it_wit
 def test_concurrent_release_and_reject_actions_result_in_one_decision(app_db):
     receipt_id = set_aside(app_db)
     engines = [app_db.open() for _ in range(3)]
-    results = worker_lives.together(
+    results = work_records.together(
         lambda: release(app_db, receipt_id, perform(actor="ann"), engine=engines[0]),
         lambda: release(app_db, receipt_id, perform(actor="bob"), engine=engines[1]),
         lambda: transact(
@@ -80,7 +80,7 @@ def test_concurrent_release_and_reject_actions_result_in_one_decision(app_db):
         "ActionResult",
     ]
     with app_db.engine.connect() as conn:
-        rows = worker_lives.counts(conn)
+        rows = work_records.counts(conn)
         decision = conn.execute(select(quarantine_rows.c.decision)).scalar()
         handlings = conn.execute(
             select(all_tasks.c.task_id).where(all_tasks.c.kind == "handler")
@@ -94,16 +94,16 @@ def test_an_event_released_from_quarantine_does_not_duplicate_an_existing_effect
 ):
     receipt_id = set_aside(app_db)
     first = app_db.transact(
-        lambda conn: effects.request(app_db.on(conn), worker_lives.intent("invoice/1"))
+        lambda conn: effects.request(app_db.on(conn), work_records.intent("invoice/1"))
     )
     release(app_db, receipt_id)
     again = app_db.transact(
         lambda conn: effects.request(
             app_db.on(conn),
-            worker_lives.intent("invoice/1", cause=Cause(kind="receipt", id=str(receipt_id))),
+            work_records.intent("invoice/1", cause=Cause(kind="receipt", id=str(receipt_id))),
         )
     )
     assert (again.effect_id, again.is_created) == (first.effect_id, False)
     with app_db.engine.connect() as conn:
-        rows = worker_lives.counts(conn)
+        rows = work_records.counts(conn)
     assert (rows["landed_effects"], rows["landed_effect_causes"]) == (1, 2)

@@ -17,7 +17,7 @@ from landed._internal import event_lines as log_lines
 from landed.inbox import receipts
 from landed.inbox.classification import QuarantinedEvent, QuarantineReason
 from landed.testing import FaultyApi
-from tests.support import work_records as worker_lives
+from tests.support import work_records
 from tests.support.databases import APP_NAME, AppDb
 from tests.support.internals import SystemClock, all_tasks, incidents, quarantine
 from tests.support.internals import receipts as receipt_rows
@@ -60,7 +60,7 @@ async def test_undeliverable_alerts_do_not_pile_up_or_block_incoming_events(
     aside = QuarantinedEvent(QuarantineReason.UNSUPPORTED_TYPE, "unknown.v1")
     for start in range(0, events, 250):
         group = [
-            worker_lives.arrival(f"e{n}", disposition=aside) for n in range(start, start + 250)
+            work_records.arrival(f"e{n}", disposition=aside) for n in range(start, start + 250)
         ]
         taken = app_db.transact(
             lambda conn, group=group: receipts.store_receipts(app_db.on(conn), group)

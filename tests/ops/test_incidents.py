@@ -15,20 +15,20 @@ from landed.inbox import receipts
 from landed.ops.triage.resolution import ReasonMissingError, ResolutionRequest, decide
 from landed.worker.store import incidents as reviews
 from landed.worker.store import tasks as outbox
-from tests.support import work_records as worker_lives
+from tests.support import work_records
 from tests.support.databases import APP_NAME, AppDb, on_sqlite
 from tests.support.internals import ActionRejectedError, all_tasks
 from tests.support.sample_app import SampleApp
 
 DATABASES = ["postgres"]
-NOTHING = worker_lives.NOTHING
+NOTHING = work_records.NOTHING
 
 
 def declared(db: AppDb) -> Landed:
     landed = Landed(APP_NAME, db.engine)
 
     @landed.effect(
-        Api(worker_lives.API, "https://acme.example"), key="{key}", on_unknown="incident"
+        Api(work_records.API, "https://acme.example"), key="{key}", on_unknown="incident"
     )
     async def collect(api: Any, key: str) -> None:
         raise AssertionError("nothing is sent here")
@@ -46,13 +46,13 @@ def pressed(db: AppDb, entry: dict[str, Any], do: str, **more: Any) -> dict[str,
 
 def create_unknown_outcome(conn: Connection, db: AppDb) -> None:
     """A charge at an API without guarantees, so that only an operator can resolve its unknown outcome."""
-    contracts.register(db.on(conn), worker_lives.API, NOTHING)
-    worker_lives.unknown_effect(db.on(conn), "k", NOTHING)
+    contracts.register(db.on(conn), work_records.API, NOTHING)
+    work_records.unknown_effect(db.on(conn), "k", NOTHING)
 
 
 def parked_row(conn: Connection, db: AppDb) -> None:
     context = db.app_context
-    receipts.store_receipts(context.on(conn), [worker_lives.arrival("evt_1")])
+    receipts.store_receipts(context.on(conn), [work_records.arrival("evt_1")])
     (id,) = conn.execute(all_tasks.select().where(all_tasks.c.kind == "handler")).scalars()
     outbox.park(context.on(conn), id, error="KeyError: 'x'", where="paid, in shop.py line 3")
     review = reviews.NewIncident(
@@ -74,7 +74,7 @@ def test_only_the_first_of_two_concurrent_resolutions_of_an_incident_is_applied(
     (entry,) = app_db.incidents()
     with pytest.raises(ReasonMissingError):
         pressed(app_db, entry, "mark-succeeded", reason="")
-    reported = worker_lives.together(
+    reported = work_records.together(
         lambda: pressed(app_db, entry, "mark-succeeded", actor="ann"),
         lambda: pressed(app_db, entry, "mark-failed", actor="bob"),
     )
@@ -113,7 +113,7 @@ def test_a_retried_incident_stays_listed_as_in_progress_and_reopens_if_the_task_
 def parked_again(conn: Connection, db: AppDb) -> None:
     (id,) = conn.execute(all_tasks.select().where(all_tasks.c.kind == "handler")).scalars()
     outbox.park(db.on(conn), id, error="KeyError: 'x'")
-    (review,) = worker_lives.open_reviews(conn)
+    (review,) = work_records.open_reviews(conn)
     fields = ("kind", "subject_kind", "subject_id", "severity", "owner", "description")
     reviews.open_incident(db.on(conn), reviews.NewIncident(**{n: review[n] for n in fields}))
 

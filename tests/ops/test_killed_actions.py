@@ -18,10 +18,10 @@ from landed.inbox import receipts
 from landed.inbox.classification import QuarantinedEvent, QuarantineReason
 from landed.ops import audit as actions
 from landed.ops.monitoring import invariants
-from tests.ops import killed_actions as cut_short
+from tests.ops import killed_actions
 from tests.ops.killed_actions import AFTER
 from tests.ops.test_retention import POLICY, aged, handled_event, settle
-from tests.support import work_records as worker_lives
+from tests.support import work_records
 from tests.support.databases import APP_NAME, DIGEST_KEY, AppDb
 from tests.support.internals import all_tasks, audit_log, markers
 from tests.support.internals import effects as effect_rows
@@ -38,7 +38,7 @@ def every(step: int = 1) -> Iterator[int]:
 
 @SQLITE_FIRST
 def test_a_quarantine_release_is_atomic_when_killed_at_any_statement(app_db: AppDb):
-    aside = worker_lives.arrival(
+    aside = work_records.arrival(
         "e", disposition=QuarantinedEvent(QuarantineReason.UNSUPPORTED_TYPE, "v2")
     )
     (kept,) = app_db.call(receipts.store_receipts, [aside])
@@ -56,8 +56,8 @@ def test_a_quarantine_release_is_atomic_when_killed_at_any_statement(app_db: App
             return conn.execute(query).scalar_one()
 
     for statement in every():
-        if not cut_short.cut_short(
-            cut_short.release, app_db.url, kept.receipt_id, action_id, at=statement
+        if not killed_actions.cut_short(
+            killed_actions.release, app_db.url, kept.receipt_id, action_id, at=statement
         ):
             break
         assert (decision(), handlings(), app_db.count(audit_log)) == ("open", 0, 0)
@@ -69,14 +69,14 @@ def test_a_quarantine_release_is_atomic_when_killed_at_any_statement(app_db: App
 
 @SQLITE_FIRST
 def test_an_operator_action_repeated_after_a_process_kill_takes_effect_once(app_db: AppDb):
-    aside = worker_lives.arrival(
+    aside = work_records.arrival(
         "e", disposition=QuarantinedEvent(QuarantineReason.UNSUPPORTED_TYPE, "v2")
     )
     (kept,) = app_db.call(receipts.store_receipts, [aside])
     action_id = uuid4()
     given = (kept.receipt_id, action_id)
-    assert cut_short.cut_short(cut_short.release, app_db.url, *given, at=AFTER)
-    again = cut_short.release(app_db.engine, app_db.app_context, *given)
+    assert killed_actions.cut_short(killed_actions.release, app_db.url, *given, at=AFTER)
+    again = killed_actions.release(app_db.engine, app_db.app_context, *given)
     assert again.is_repeat
     assert again.after["decision"] == "released"
     assert app_db.count(audit_log) == 1
@@ -93,13 +93,13 @@ def test_retention_leaves_a_row_or_its_marker_when_killed_at_any_statement(app_d
     settle(app_db)
     aged(app_db, days=2)
     for statement in range(1, 1000, 5):
-        if not cut_short.cut_short(cut_short.erase, app_db.url, POLICY, at=statement):
+        if not killed_actions.cut_short(killed_actions.erase, app_db.url, POLICY, at=statement):
             break
         assert sum(app_db.count(table) for table in (receipt_rows, effect_rows, markers)) == 6
     assert statement > 6, "there were statements to be killed at"
     assert app_db.count(markers) == 6
     assert app_db.find_violations() == []
-    again = app_db.call(receipts.store_receipts, [worker_lives.arrival("e0")])
+    again = app_db.call(receipts.store_receipts, [work_records.arrival("e0")])
     assert type(again[0]) is receipts.DuplicateReceipt
 
 
@@ -114,7 +114,7 @@ def test_a_migration_is_atomic_when_killed_at_any_statement(empty: str):
     engine = open_engine(empty)
     schema = None if engine.dialect.name == "sqlite" else SCHEMA
     for statement in every(9):
-        if not cut_short.cut_short(cut_short.migrate, empty, at=statement):
+        if not killed_actions.cut_short(killed_actions.migrate, empty, at=statement):
             break
         names = [
             name for name in inspect(engine).get_table_names(schema) if name.startswith(PREFIX)
@@ -123,7 +123,7 @@ def test_a_migration_is_atomic_when_killed_at_any_statement(empty: str):
     assert statement > 30, "there were statements to be killed at"
     with engine.connect() as conn:
         assert migrations.read_version(conn) == migrations.CORE.newest
-    app_context = cut_short.AppContext(APP_NAME, DIGEST_KEY)
+    app_context = killed_actions.AppContext(APP_NAME, DIGEST_KEY)
     prepare_database(engine, app_context)
     with engine.connect() as conn:
         assert invariants.check(app_context.on(conn)) == []

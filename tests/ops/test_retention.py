@@ -13,8 +13,8 @@ from landed.ops.data import erasure, retention
 from landed.worker.store import incidents as reviews
 from landed.worker.store import tasks as outbox
 from landed.worker.transaction.sessions import Cause
-from tests.ops import killed_actions as cut_short
-from tests.support import work_records as worker_lives
+from tests.ops import killed_actions
+from tests.support import work_records
 from tests.support.internals import all_tasks, finished_tasks, incidents
 from tests.support.internals import effects as effect_rows
 from tests.support.internals import receipts as receipt_rows
@@ -40,7 +40,7 @@ def expire(db, *, days, policy=POLICY):
     """Let the days pass, and delete what has expired."""
     settle(db)
     aged(db, days=days)
-    cut_short.erase(db.engine, db.app_context, policy)
+    killed_actions.erase(db.engine, db.app_context, policy)
 
 
 def event_ids(db):
@@ -57,10 +57,10 @@ def handled_event(db, id="e", key="invoice/1", **more):
     """An event, handled, whose one effect is confirmed."""
 
     def work(conn):
-        kept = receipts.store_receipts(db.on(conn), [worker_lives.arrival(id, **more)])[0]
+        kept = receipts.store_receipts(db.on(conn), [work_records.arrival(id, **more)])[0]
         cause = Cause(kind="receipt", id=str(kept.receipt_id))
-        requested = effects.request(db.on(conn), worker_lives.intent(key, cause=cause))
-        worker_lives.attempted(db.on(conn), requested.effect_id, Success(b"ok", "ref-7", "200"))
+        requested = effects.request(db.on(conn), work_records.intent(key, cause=cause))
+        work_records.attempted(db.on(conn), requested.effect_id, Success(b"ok", "ref-7", "200"))
         rows = conn.execute(
             select(all_tasks.c.task_id).where(all_tasks.c.cause_id == kept.receipt_id)
         )
@@ -82,19 +82,19 @@ def test_a_late_api_response_that_contradicts_an_erased_effect_result_is_detecte
 
     def late(result):
         def work(conn):
-            effect = worker_lives.seen(conn, effect_id)
-            return worker_lives.end_attempt(
+            effect = work_records.seen(conn, effect_id)
+            return work_records.end_attempt(
                 app_db.on(conn),
                 effect,
-                worker_lives.REPLAYS,
+                work_records.REPLAYS,
                 Success(result, None, "200"),
-                delays=worker_lives.DELAYS,
+                delays=work_records.DELAYS,
                 attempt_no=1,
             )
 
         app_db.transact(work)
         with app_db.engine.connect() as conn:
-            return worker_lives.seen(conn, effect_id).is_contradicted
+            return work_records.seen(conn, effect_id).is_contradicted
 
     assert not late(b"ok")
     assert late(b"another result")
@@ -106,23 +106,23 @@ def test_retention_keeps_unfinished_events_and_effects_and_those_with_open_incid
     contradicted = handled_event(app_db, "contradicted", "contradicted")
 
     def more(conn):
-        receipts.store_receipts(app_context.on(conn), [worker_lives.arrival("unhandled")])
+        receipts.store_receipts(app_context.on(conn), [work_records.arrival("unhandled")])
         receipts.store_receipts(
             app_context.on(conn),
             [
-                worker_lives.arrival(
+                work_records.arrival(
                     "aside", disposition=QuarantinedEvent(QuarantineReason.SCHEMA_INVALID, "x")
                 )
             ],
         )
         unknown = receipts.store_receipts(
-            app_context.on(conn), [worker_lives.arrival("doubted", handlers=())]
+            app_context.on(conn), [work_records.arrival("doubted", handlers=())]
         )[0]
         cause = Cause(kind="receipt", id=str(unknown.receipt_id))
         requested = effects.request(
-            app_context.on(conn), worker_lives.intent("doubted", cause=cause)
+            app_context.on(conn), work_records.intent("doubted", cause=cause)
         )
-        worker_lives.attempted(app_context.on(conn), requested.effect_id, Ambiguous("reset"))
+        work_records.attempted(app_context.on(conn), requested.effect_id, Ambiguous("reset"))
         for kind, id in (("receipt", reviewed[0]), ("effect", reviewed[1])):
             reviews.open_incident(
                 app_context.on(conn),
@@ -135,7 +135,7 @@ def test_retention_keeps_unfinished_events_and_effects_and_those_with_open_incid
                     description="",
                 ),
             )
-        effect = worker_lives.seen(conn, contradicted[1])
+        effect = work_records.seen(conn, contradicted[1])
         state_changes.report_contradiction(app_context.on(conn), effect, "it acted")
 
     app_db.transact(more)

@@ -32,7 +32,7 @@ from landed.ops.housekeeping import Housekeeper
 from landed.worker.dispatch.context import WorkerContext, WorkerSettings
 from landed.worker.dispatch.dispatcher import Dispatcher, QueueRunner
 from landed.worker.dispatch.loops import WorkerRun
-from tests.support import work_records as worker_lives
+from tests.support import work_records
 from tests.support.databases import AppDb
 from tests.support.fake_api import FakeApis
 from tests.support.internals import attempts, incidents, reconciliations
@@ -75,11 +75,11 @@ class Acme:
 
     @property
     def executor(self) -> Executor:
-        return Executor(self.worker_context, worker_lives.API, self.hosts)
+        return Executor(self.worker_context, work_records.API, self.hosts)
 
     @property
     def reconciler(self) -> Reconciler:
-        return Reconciler(self.worker_context, worker_lives.API, self.hosts)
+        return Reconciler(self.worker_context, work_records.API, self.hosts)
 
     @property
     def rescuer(self) -> AttemptRecovery:
@@ -100,7 +100,7 @@ class Acme:
                 version=version,
                 policy=self.policy,
             )
-        intent = worker_lives.intent(
+        intent = work_records.intent(
             key, {"id": "i1", "key": key}, contract=self.contract, order=order, **more
         )
         return self.db.transact(
@@ -112,7 +112,7 @@ class Acme:
     def enqueue_many(self, keys: Iterable[str]) -> list[UUID]:
         """Request effects in one transaction."""
         intents = [
-            worker_lives.intent(key, {"id": key, "key": key}, contract=self.contract)
+            work_records.intent(key, {"id": key, "key": key}, contract=self.contract)
             for key in keys
         ]
         return self.db.transact(
@@ -124,7 +124,7 @@ class Acme:
 
     def see(self, effect_id: UUID) -> effect_view.EffectView:
         with self.db.engine.connect() as conn:
-            return worker_lives.seen(conn, effect_id)
+            return work_records.seen(conn, effect_id)
 
     def attempts(self, effect_id: UUID) -> list[Any]:
         with self.db.engine.connect() as conn:
@@ -170,7 +170,7 @@ async def acme(
     db: AppDb,
     far: FakeApis | None = None,
     *,
-    contract: Contract = worker_lives.REPLAYS,
+    contract: Contract = work_records.REPLAYS,
     worker_settings: WorkerSettings = QUICK,
     policy: OrderPolicy | None = None,
     clock: Turned | None = None,
@@ -192,7 +192,7 @@ async def acme(
     )
     landed = Landed("shop", sessionmaker(db.engine))
     landed.runtime.on_event = _on_event
-    api = Api(worker_lives.API, "http://127.0.0.1:9" if far is None else far.url)
+    api = Api(work_records.API, "http://127.0.0.1:9" if far is None else far.url)
     api.contract = contract  # exactly this one, without the default status codes
     collect = add_effect(landed, api, "collect", send)
     add_effect(landed, api, "refund", send)
@@ -208,10 +208,10 @@ async def acme(
     async with aclosing(api.pools):
         registry.freeze()
         db.transact(
-            lambda conn: contracts.register(app_context.on(conn), worker_lives.API, contract)
+            lambda conn: contracts.register(app_context.on(conn), work_records.API, contract)
         )
         hosts = HostLimiter(
-            worker_lives.API,
+            work_records.API,
             contract,
             clock=app_context.clock,
             rng=worker_context.rng,

@@ -18,7 +18,7 @@ from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session, sessionmaker
 
 from landed import Batch, ConfigurationError, ReceivedEvent, Result
-from tests.support import work_records as worker_lives
+from tests.support import work_records
 from tests.support.databases import AppDb, on_postgres, on_sqlite
 from tests.support.sample_app import SampleApp, note, until
 from tests.worker.test_dispatcher import App
@@ -328,7 +328,7 @@ async def test_the_tasks_of_a_killed_worker_run_alone_and_few_are_held_at_a_time
     async with app.started():
         await app.enqueue(work, *range(30))
         killed = {"queue": "handle", "owner": "killed", "limit": 30, "lease_us": -1}
-        app_db.transact(lambda conn: worker_lives.claim(app_db.on(conn), **killed))
+        app_db.transact(lambda conn: work_records.claim(app_db.on(conn), **killed))
         async with app.working(concurrency=2):
             await until(lambda: len(sizes) == 2)
             assert count_leased() == 4

@@ -16,7 +16,7 @@ from sqlalchemy.orm import Session
 
 from landed import Landed, PayloadMismatchError
 from landed.worker.store import claims
-from tests.support import work_records as worker_lives
+from tests.support import work_records
 from tests.support.databases import AppDb, on_postgres
 from tests.support.internals import RetryTransactionError
 from tests.support.sample_app import until
@@ -107,7 +107,7 @@ def take_over(db: AppDb) -> list[claims.Claim]:
 
     def claim(conn: Connection) -> list[claims.Claim]:
         conn.exec_driver_sql("UPDATE landed.landed_tasks SET lease_until = 0")
-        return worker_lives.claim(db.on(conn), queue="handle", owner="other", limit=1)
+        return work_records.claim(db.on(conn), queue="handle", owner="other", limit=1)
 
     return db.transact(claim)
 

@@ -29,9 +29,7 @@ from landed.worker.dispatch.loops import (
     report_failure,
     run_shielded,
 )
-from tests.support import forked
-from tests.support import manual_worker as workers
-from tests.support import work_records as worker_lives
+from tests.support import forked, manual_worker, work_records
 from tests.support.databases import on_sqlite
 from tests.support.fake_api import fake_apis
 from tests.support.internals import effects as effect_rows
@@ -69,7 +67,7 @@ def test_a_worker_failure_report_names_the_exception_class_but_omits_its_message
 
 
 async def test_worker_queues_are_selected_by_name_or_by_kind(app_db):
-    async with workers.acme(app_db) as acme:
+    async with manual_worker.acme(app_db) as acme:
         loops = create_loops(acme.worker_context)
         assert [loop.name for loop in loops] == [
             "handle",
@@ -95,7 +93,7 @@ async def test_worker_queues_are_selected_by_name_or_by_kind(app_db):
 def flow_of(clock, *, worker_settings=None, on_event=ignore_event):
     return HostLimiter(
         "acme",
-        worker_lives.REPLAYS,
+        work_records.REPLAYS,
         clock=clock,
         rng=random.Random(1),
         worker_settings=worker_settings
@@ -110,7 +108,7 @@ def test_the_circuit_breaker_probes_an_api_less_often_if_each_failed_probe_needs
 ):
     from landed.effects.rules.states import Ambiguous
 
-    clock, probes = workers.Turned(), 0
+    clock, probes = manual_worker.Turned(), 0
     hosts = flow_of(clock)
     for _ in range(3600):
         if hosts.reserve_up_to(1):
@@ -129,7 +127,7 @@ def test_the_delay_between_effect_status_lookups_grows_with_jitter_up_to_a_cap(a
         rng=random.Random(3),
         worker_settings=WorkerSettings(lookup_us=1_000, lookup_max_us=100_000),
     )
-    effect = app_db.transact(lambda conn: worker_lives.unknown_effect(app_db.on(conn), "k"))
+    effect = app_db.transact(lambda conn: work_records.unknown_effect(app_db.on(conn), "k"))
     for questions, low, high in ((0, 500, 1_000), (3, 4_000, 8_000), (40, 50_000, 100_000)):
         delays = {
             delays_of(worker_context, structs.replace(effect, lookup_count=questions)).lookup_us
@@ -214,8 +212,8 @@ def _settled(db) -> int:
 async def test_a_worker_executes_every_effect_once_despite_lost_responses_and_api_errors(app_db):
     faults = ["lose", "drop", "status:429", "", "half", "status:409"] * 3
     with fake_apis(faults=deque(faults)) as far:
-        contract = replace(worker_lives.REPLAYS, lookup=None)
-        async with workers.acme(app_db, far, contract=contract) as acme:
+        contract = replace(work_records.REPLAYS, lookup=None)
+        async with manual_worker.acme(app_db, far, contract=contract) as acme:
             ids = acme.enqueue_many(f"k{n}" for n in range(20))
             worker = Worker(
                 create_loops(acme.worker_context),
