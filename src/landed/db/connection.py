@@ -9,7 +9,7 @@ import sys
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager
 from dataclasses import dataclass, field
-from functools import lru_cache, reduce
+from functools import lru_cache
 from typing import Any, Final
 from uuid import UUID
 
@@ -63,14 +63,14 @@ def forbid_use_after_fork(engine: Engine) -> None:
     SQLite would believe that the child holds the parent's file locks, which can damage the file. An engine
     without connections stays usable, because servers often load the application and then fork.
     """
-    owned = _ForkGuard(engine, is_usable_in_child=False)
-    event.listen(engine, "connect", lambda *_: owned.own())
+    guard = _ForkGuard(engine, is_usable_in_child=False)
+    event.listen(engine, "connect", lambda *_: guard.own())
 
 
 def reconnect_after_fork(engine: Engine) -> None:
     """Make an engine open new connections in a forked child. This is not safe with SQLite."""
-    owned = _ForkGuard(engine, is_usable_in_child=True)
-    event.listen(engine, "connect", lambda *_: owned.own())
+    guard = _ForkGuard(engine, is_usable_in_child=True)
+    event.listen(engine, "connect", lambda *_: guard.own())
 
 
 class _ForkGuard(OwnedByProcess):
@@ -205,11 +205,11 @@ class AppContext:
 
         These are ordered by time, so that new rows are adjacent in an index.
         """
-        stamp = (self.now_us() // _MICROS) & ((1 << 48) - 1)
-        bits = int.from_bytes(os.urandom(10), "big")
-        number = stamp << 80 | bits
-        number = number & ~(0xF << 76) | 7 << 76
-        number = number & ~(0x3 << 62) | 2 << 62
+        timestamp_ms = (self.now_us() // _MICROS) & ((1 << 48) - 1)
+        random_bits = int.from_bytes(os.urandom(10), "big")
+        number = timestamp_ms << 80 | random_bits
+        number = (number & ~(0xF << 76)) | (7 << 76)  # the version
+        number = (number & ~(0x3 << 62)) | (2 << 62)  # the variant
         return UUID(int=number)
 
 
@@ -290,11 +290,14 @@ def _add_dashes(column: ColumnElement[UUID]) -> ColumnElement[str]:
     """
     raw = type_coerce(column, Text)
     parts = [func.substr(raw, start, size) for start, size in _UUID_PARTS]
-    return reduce(lambda text, part: text.concat("-").concat(part), parts[1:], parts[0])
+    dashed: ColumnElement[str] = parts[0]
+    for part in parts[1:]:
+        dashed = dashed.concat("-").concat(part)
+    return dashed
 
 
 def is_among(
-    conn: Connection, column: ColumnElement[Any], chosen: Select[Any]
+    conn: Connection, column: ColumnElement[Any], subquery: Select[Any]
 ) -> ColumnElement[bool]:
     """Return the SQL condition ``column IN (subquery)``, with the subquery evaluated only once.
 
@@ -302,8 +305,8 @@ def is_among(
     its LIMIT again for each row.
     """
     if is_postgres(conn.dialect):
-        return column == any_(func.array(chosen.scalar_subquery()))
-    return column.in_(chosen)
+        return column == any_(func.array(subquery.scalar_subquery()))
+    return column.in_(subquery)
 
 
 def discard_read_only_connections(engine: Engine) -> None:
@@ -312,11 +315,13 @@ def discard_read_only_connections(engine: Engine) -> None:
     After a failover they may still be connected to the demoted server, which a ping does not
     detect.
     """
-    if is_postgres(engine.dialect) and not event.contains(engine.dialect, "handle_error", _recycle):
-        event.listen(engine.dialect, "handle_error", _recycle)
+    if is_postgres(engine.dialect) and not event.contains(
+        engine.dialect, "handle_error", _replace_read_only_connections
+    ):
+        event.listen(engine.dialect, "handle_error", _replace_read_only_connections)
 
 
-def _recycle(context: ExceptionContext) -> None:
+def _replace_read_only_connections(context: ExceptionContext) -> None:
     error = context.original_exception
     conn = context.connection
     state = sqlstate_of(error)
@@ -375,9 +380,8 @@ def configure_sqlite(engine: Engine) -> None:
 
     @event.listens_for(engine, "begin")
     def _begin(conn: Connection) -> None:
-        conn.exec_driver_sql(
-            "BEGIN" if conn.get_execution_options().get(READ_ONLY) else "BEGIN IMMEDIATE"
-        )
+        is_read_only = conn.get_execution_options().get(READ_ONLY)
+        conn.exec_driver_sql("BEGIN" if is_read_only else "BEGIN IMMEDIATE")
 
 
 @contextmanager
@@ -423,22 +427,22 @@ def check_durability(conn: Connection) -> None:
     Raises:
         ConfigurationError: A setting weakens durability.
     """
-    weak: list[str] = []
+    weak_settings: list[str] = []
     if is_postgres(conn.dialect):
-        for setting, losing in (("fsync", {"off"}), ("full_page_writes", {"off"})):
+        for setting in ("fsync", "full_page_writes"):
             value = conn.exec_driver_sql(f"SHOW {setting}").scalar_one()
-            if value in losing:
-                weak.append(f"{setting}={value}")
+            if value == "off":
+                weak_settings.append(f"{setting}={value}")
     else:
         level = conn.exec_driver_sql("PRAGMA synchronous").scalar_one()
         if int(level) < 2:
-            weak.append(f"synchronous={level}")
+            weak_settings.append(f"synchronous={level}")
         journal = read_journal(conn)
         if journal is not None and journal[1] in ("off", "memory"):
-            weak.append(f"journal_mode={journal[1]}")
-    if weak:
+            weak_settings.append(f"journal_mode={journal[1]}")
+    if weak_settings:
         raise ConfigurationError(
-            f"This database may lose acknowledged commits ({', '.join(weak)}). Restore the "
+            f"This database may lose acknowledged commits ({', '.join(weak_settings)}). Restore the "
             "default of each setting. For a test database, set LANDED_ACCEPT_DATA_LOSS=1 instead."
         )
 
@@ -492,9 +496,9 @@ def is_outage(error: BaseException | None) -> bool:
     attempt. Errors are followed to their causes, since Landed and the frameworks wrap the driver's.
     """
     is_storage = False
-    seen = set()
-    while error is not None and id(error) not in seen:  # `raise e from e` makes a cycle
-        seen.add(id(error))
+    seen_ids = set()
+    while error is not None and id(error) not in seen_ids:  # `raise e from e` makes a cycle
+        seen_ids.add(id(error))
         is_storage = is_storage or isinstance(error, StorageError | DBAPIError)
         if isinstance(error, PoolTimeoutError) or getattr(error, "connection_invalidated", False):
             return True
@@ -578,8 +582,6 @@ def _is_commit_outcome_unknown(error: DBAPIError | ConnectionError) -> bool:
 def _format_driver_error(error: Exception) -> str:
     cause = getattr(error, "orig", error)
     line = str(cause).strip().partition("\n")[0]
-    return (
-        f"{line}. {_GRANT_HINT}"
-        if sqlstate_of(cause) == NO_PRIVILEGE
-        else explain_lock(line, cause)
-    )
+    if sqlstate_of(cause) == NO_PRIVILEGE:
+        return f"{line}. {_GRANT_HINT}"
+    return explain_lock(line, cause)

@@ -89,7 +89,7 @@ def reporting_unavailability() -> Iterator[None]:
         raise Problem("temporarily_unavailable", detail, status=503, retryable=True) from e
 
 
-class Options(TypedDict, total=False):
+class TransactionOptions(TypedDict, total=False):
     """The options of a transaction. All of them apply only to PostgreSQL."""
 
     lock_wait_s: float
@@ -131,7 +131,8 @@ class Database:
         self.server = server_of(engine)
         self._statement_s = math.inf if is_patient else self.server.timeout_s
         self._lock: asyncio.Lock | None = None
-        self._allowance = self._task_allowance = allowance_of(engine)
+        self._allowance = allowance_of(engine)
+        self._task_allowance = self._allowance
         self._priority = Priority.NORMAL
         self._is_worker = False
         self.is_shared_connection = False
@@ -180,10 +181,10 @@ class Database:
     def _with_access(self, allowance: Allowance | None, priority: Priority) -> Self:
         if self._task_allowance is None or self.is_shared_connection:
             return self
-        other = copy.copy(self)
-        other._allowance = allowance
-        other._priority = priority
-        return other
+        database = copy.copy(self)
+        database._allowance = allowance
+        database._priority = priority
+        return database
 
     def reserving_connection(self, since_s: float | None = None) -> AbstractContextManager[None]:
         """Return a context manager that waits until the caller may take a connection from the pool.
@@ -224,12 +225,12 @@ class Database:
         """Return the monotonic time in milliseconds, for measuring durations."""
         return float(self.context.clock.monotonic_ms())
 
-    async def transact(self, work: Work[T], **options: Unpack[Options]) -> T:
+    async def transact(self, work: Work[T], **options: Unpack[TransactionOptions]) -> T:
         """Run ``work`` in a durable transaction, commit it, and return the result."""
         async with self.write_lock:
             return await self._run_async(partial(self._run, work, **options))
 
-    def transact_sync(self, work: Work[T], **options: Unpack[Options]) -> T:
+    def transact_sync(self, work: Work[T], **options: Unpack[TransactionOptions]) -> T:
         """Run ``work`` like ``transact``, and block until it has committed."""
         return self._run_sync(work, **options)
 
@@ -284,7 +285,7 @@ class Database:
         return run_sync(self.engine, partial(database._run, work, **options))
 
     async def _run_async(self, run: Callable[..., T]) -> T:
-        group = self._allowance and (self._allowance.name, self._priority)
+        group = None if self._allowance is None else (self._allowance.name, self._priority)
         function = partial(run, since_s=time.monotonic())
         return await run_async(self.engine, function, group)
 
@@ -341,7 +342,7 @@ class Database:
                         result = work(context.on(conn))
                         is_committing = not is_reading
                         deadline.restart()
-                        if transaction.is_active:  # a handler's session has committed it
+                        if transaction.is_active:  # unless a handler's session has committed it
                             with sparing_readers(conn) if spares_readers else nullcontext():
                                 transaction.commit()
                         return result
@@ -372,9 +373,8 @@ class Database:
 
     def _connect(self, engine: Engine, deadline: Deadline) -> Connection:
         """Take a connection from the pool. Urgent work also outlasts a server that has none to spare."""
-        until_s = time.monotonic() + (
-            self.server.idle_s if self._priority is Priority.URGENT else 0
-        )
+        patience_s = self.server.idle_s if self._priority is Priority.URGENT else 0
+        until_s = time.monotonic() + patience_s
         while True:
             try:
                 return _check_out(engine)
@@ -393,9 +393,14 @@ class Database:
             # A machine that disappears would otherwise hold its locks for hours.
             "idle_in_transaction_session_timeout": min(self._statement_s, self.server.idle_s),
         }
-        settings = {name: 0 if s == math.inf else round(s * 1000) for name, s in limits_s.items()}
+        settings = {
+            name: 0 if seconds == math.inf else round(seconds * 1000)
+            for name, seconds in limits_s.items()
+        }
         # JIT compilation takes far longer than any of Landed's statements.
-        disabled = ["jit", *(("enable_seqscan", "enable_hashjoin", "enable_mergejoin") * by_key)]
+        disabled = ["jit"]
+        if by_key:
+            disabled += ["enable_seqscan", "enable_hashjoin", "enable_mergejoin"]
         return f"SELECT {DURABLE}" + "".join(
             f", pg_catalog.set_config('{name}', '{value}', true)"
             for name, value in {**settings, **dict.fromkeys(disabled, "off")}.items()
@@ -423,11 +428,8 @@ def connect(engine: Engine) -> Connection:
     try:
         with Deadline(engine):
             return engine.connect()
-    except (
-        DBAPIError,
-        InvalidRequestError,
-        OSError,
-    ) as e:  # asyncpg does not wrap a socket's errors
+    # asyncpg does not wrap a socket's errors.
+    except (DBAPIError, InvalidRequestError, OSError) as e:
         failure = (
             e if isinstance(e, DBAPIError) else ConnectionError(f"no usable connection ({e!r})")
         )

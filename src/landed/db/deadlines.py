@@ -57,7 +57,8 @@ def read_timeout_s() -> float:
     """
     value = read_setting(SETTING).strip()
     with suppress(ValueError):
-        if 1 <= (seconds := float(value or TIMEOUT_S)) <= 3600:
+        seconds = float(value or TIMEOUT_S)
+        if 1 <= seconds <= 3600:
             return seconds
     raise ConfigurationError(
         f"{SETTING} must be a number of seconds from 1 to 3600, not {value!r}."
@@ -97,7 +98,7 @@ class ServerState:
 
         def on_checkout(connection: object, entry: ConnectionPoolEntry, *_: object) -> None:
             self._entries[entry] = None
-            _attach(connection)
+            _attach_to_deadline(connection)
 
         def on_checkin(_connection: object, entry: ConnectionPoolEntry) -> None:
             self._entries[entry] = object()
@@ -105,11 +106,12 @@ class ServerState:
         event.listen(engine.pool, "connect", on_checkout, insert=True)
         event.listen(engine.pool, "checkout", on_checkout, insert=True)
         event.listen(engine.pool, "checkin", on_checkin, insert=True)
-        event.listen(engine.pool, "close", _attach, insert=True)
+        event.listen(engine.pool, "close", _attach_to_deadline, insert=True)
 
     def _list_entries(self) -> list[ConnectionPoolEntry]:
         # Iterating over the dictionary itself would fail if another thread added an entry.
-        return [entry for ref in self._entries.keyrefs() if (entry := ref()) is not None]
+        entries = (reference() for reference in self._entries.keyrefs())
+        return [entry for entry in entries if entry is not None]
 
     def replace_connections(self) -> None:
         """Make the pools replace each of their connections at its next checkout."""
@@ -119,11 +121,13 @@ class ServerState:
     def find_pings(self) -> dict[object, object]:
         """Return the DBAPI connections that a pool is pinging, by a token that identifies the ping."""
         # A ping has no event. It happens after the entry is taken, and before the checkout event.
-        return {
-            token: entry.dbapi_connection
-            for entry in self._list_entries()
-            if (token := self._entries[entry]) and entry.in_use and self._entries[entry] is token
-        }
+        pings: dict[object, object] = {}
+        for entry in self._list_entries():
+            token = self._entries[entry]
+            # The token is read again, because another thread may have used the entry in between.
+            if token and entry.in_use and self._entries[entry] is token:
+                pings[token] = entry.dbapi_connection
+        return pings
 
     def record_failure(self) -> None:
         """Remember that the database was unavailable just now."""
@@ -139,15 +143,15 @@ class ServerState:
         ``has_failed_within`` then also knows about a database that has gone silent.
         """
         pending = [
-            (one, one.expires_at_s)
-            for one in _WATCHDOG.deadlines.copy()
-            if one.server is self and one.seconds <= self.timeout_s
+            (deadline, deadline.expires_at_s)
+            for deadline in _WATCHDOG.deadlines.copy()
+            if deadline.server is self and deadline.seconds <= self.timeout_s
         ]
         while pending:
             pending = [
-                (one, at_s)
-                for one, at_s in pending
-                if one in _WATCHDOG.deadlines and one.expires_at_s == at_s
+                (deadline, at_s)
+                for deadline, at_s in pending
+                if deadline in _WATCHDOG.deadlines and deadline.expires_at_s == at_s
             ]
             await asyncio.sleep(_TICK_S)  # an expiry restarts its deadline before it is recorded
 
@@ -159,7 +163,8 @@ def server_of(engine: Engine) -> ServerState:
     """Return the state of an engine's database. The first call lets deadlines see its connections."""
     server = _SERVERS.get(engine.dialect)
     if server is None:
-        server = _SERVERS[engine.dialect] = ServerState()
+        server = ServerState()
+        _SERVERS[engine.dialect] = server
     if engine not in server.engines:
         server.engines.add(engine)
         # The engines that `execution_options` creates, perhaps one for each request, share a pool.
@@ -170,7 +175,7 @@ def server_of(engine: Engine) -> ServerState:
     return server
 
 
-def _attach(connection: object, *_: object) -> None:
+def _attach_to_deadline(connection: object, *_: object) -> None:
     deadline = _CURRENT.get()
     if deadline is not None and not deadline.is_fixed:
         deadline.connection = connection
@@ -178,10 +183,10 @@ def _attach(connection: object, *_: object) -> None:
 
 def restart_at_each_statement(engine: Engine) -> None:
     """Make deadlines on one of Landed's own engines apply to a statement instead of a transaction."""
-    event.listen(engine, "before_cursor_execute", _restart)
+    event.listen(engine, "before_cursor_execute", _restart_deadline)
 
 
-def _restart(*_: object) -> None:
+def _restart_deadline(*_: object) -> None:
     if (deadline := _CURRENT.get()) is not None:
         deadline.restart()
 
@@ -209,8 +214,9 @@ class Deadline:
         """Whether to ignore further checkouts, which application code makes."""
         self.is_waiting: Callable[[], bool] = lambda: True
         """Whether the block still waits for the database. A commit's listeners may take any time."""
-        self.has_expired = self._is_extended = False
-        self._suspects: set[object] = set()
+        self.has_expired = False
+        self._is_extended = False
+        self._previous_pings: set[object] = set()
         self.created_at_s = time.monotonic()
         self.restart()
 
@@ -222,7 +228,9 @@ class Deadline:
 
     def __exit__(self, *_: object) -> None:
         _WATCHDOG.deadlines.discard(self)
-        self.is_fixed, self.connection = True, None  # tasks that began in the block still see it
+        # Tasks that began in the block still see this deadline, and must not attach a connection to it.
+        self.is_fixed = True
+        self.connection = None
         _CURRENT.reset(self._token)
 
     def restart(self) -> None:
@@ -232,7 +240,8 @@ class Deadline:
     def extend(self, seconds: float) -> None:
         """Allow ``seconds`` more from now on, for application code that uses the connection."""
         self.seconds += seconds
-        self.is_fixed = self._is_extended = True
+        self.is_fixed = True
+        self._is_extended = True
         self.restart()
 
     def describe(self) -> str:
@@ -255,18 +264,18 @@ class Deadline:
             self.server.record_failure()
             _LOG.warning("%s Its connections are replaced.", self.describe())
             self.server.replace_connections()
-        for connection in pings.values():  # this block's own cannot be told from the others
+        for connection in pings.values():  # any of them may be this block's
             _disconnect(connection)
         self.disconnect()
 
     def _may_wait_for_pool(self, pings: set[object]) -> bool:
         """Return whether the pool is fully used, with no ping that has lasted since the last call."""
         pool = self._engine.pool
-        suspects = self._suspects
-        self._suspects = pings
-        if not isinstance(pool, QueuePool) or pool.overflow() < 0 or suspects & pings:
+        previous_pings = self._previous_pings
+        self._previous_pings = pings
+        if not isinstance(pool, QueuePool) or pool.overflow() < 0 or previous_pings & pings:
             return False
-        if pings and not suspects:
+        if pings and not previous_pings:
             self.expires_at_s = time.monotonic() + _PING_S
         return True
 
@@ -452,5 +461,10 @@ def _connect_on_thread(connect: Callable[[], Any], timeout_s: float) -> Any:
     try:
         return future.result(timeout_s)
     except BaseException:
-        future.add_done_callback(lambda late: late.exception() or late.result().close())
+        future.add_done_callback(_close_late_connection)
         raise
+
+
+def _close_late_connection(future: Future[Any]) -> None:
+    if future.exception() is None:
+        future.result().close()

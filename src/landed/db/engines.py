@@ -267,7 +267,8 @@ def derive_engine(
             f"Landed supports PostgreSQL and SQLite, not {source.dialect.name}."
         )
     design = _design_pool(source, is_dedicated=is_dedicated)
-    derived = (_derive_from_async if source.dialect.is_async else _derive_from_sync)(source, design)
+    derive = _derive_from_async if source.dialect.is_async else _derive_from_sync
+    derived = derive(source, design)
     return allow_for_requests(derived, pool_limit(source) if is_dedicated else pool_size)
 
 
@@ -294,9 +295,9 @@ def close_engine(engine: Engine) -> None:
     notice_fork()
     if not isinstance(engine, _LoopEngine):
         return _close_pool(engine)
-    for one in filter(None, (engine, engine.twin)):
+    for loop_engine in filter(None, (engine, engine.twin)):
         with suppress(StorageError):
-            one.close()
+            loop_engine.close()
     return None
 
 
@@ -350,12 +351,12 @@ class _PoolDesign(NamedTuple):
     kind: type[Pool]
     options: dict[str, Any]
 
-    def create(self, connect: Any, dialect: Dialect, **more: Any) -> Pool:
+    def create(self, connect: Any, dialect: Dialect, **extra_options: Any) -> Pool:
         """Create a pool of the connections that ``connect`` opens."""
         kind = self.kind
         if issubclass(kind, AsyncAdaptedQueuePool) and not dialect.is_async:
             kind = QueuePool  # sqlite3 replaces aiosqlite
-        return kind(connect, dialect=dialect, **self.options, **more)
+        return kind(connect, dialect=dialect, **self.options, **extra_options)
 
 
 def _design_pool(source: Engine, *, is_dedicated: bool) -> _PoolDesign:
@@ -388,10 +389,11 @@ def _derive_from_sync(source: Engine, design: _PoolDesign) -> Engine:
     """
     arguments = None if is_postgres(source.dialect) else connect_arguments(source)
 
-    def connect(rec: ConnectionPoolEntry) -> Any:
+    def connect(record: ConnectionPoolEntry) -> Any:
         if arguments is not None:
-            return source.dialect.connect(*arguments[0], **_for_sqlite3(arguments[1]))
-        return _connect(source, rec)
+            args, kwargs = arguments
+            return source.dialect.connect(*args, **_for_sqlite3(kwargs))
+        return _connect(source, record)
 
     pool = design.create(connect, source.dialect, _dispatch=source.pool.dispatch)
     execution_options = dict(source.get_execution_options())
@@ -447,17 +449,18 @@ def _can_use_sqlite3(listeners: list[Any]) -> bool:
 
 
 def _create_loop_engine(source: Engine, design: _PoolDesign) -> _LoopEngine:
-    def connect(rec: Any) -> Any:
-        rec.dbapi_connection = adapted = _connect(source, rec)  # listeners may read it there
+    def connect(record: Any) -> Any:
+        adapted = _connect(source, record)
+        record.dbapi_connection = adapted  # listeners may read it there
         try:
-            source.pool.dispatch.connect(adapted, rec)
+            source.pool.dispatch.connect(adapted, record)
             if is_postgres(source.dialect):
                 source.dialect.set_isolation_level(adapted, "READ COMMITTED")
                 if source.dialect.driver == "asyncpg":
-                    rec.info[NEEDS_TRANSACTION] = _is_behind_pooler(adapted)
+                    record.info[NEEDS_TRANSACTION] = _is_behind_pooler(adapted)
                 adapted.commit()
         except BaseException:
-            rec.dbapi_connection = None
+            record.dbapi_connection = None
             source.dialect.do_terminate(adapted)
             raise
         return adapted
@@ -483,10 +486,12 @@ def _schemas_of(source: Engine) -> dict[str, Any]:
     return {"schema_translate_map": schemas} if schemas else {}
 
 
-def _create_engine_on(kind: type[E], pool: Pool, source: Engine, options: dict[str, Any]) -> E:
+def _create_engine_on(
+    engine_class: type[E], pool: Pool, source: Engine, options: dict[str, Any]
+) -> E:
     dialect: Any = pool._dialect
     hide = source.hide_parameters
-    return kind(pool, dialect, source.url, execution_options=options, hide_parameters=hide)
+    return engine_class(pool, dialect, source.url, execution_options=options, hide_parameters=hide)
 
 
 def _connect(source: Engine, record: ConnectionPoolEntry) -> Any:
@@ -583,7 +588,8 @@ class _LoopEngine(Engine):
             _TASKS.add(task)
             task.add_done_callback(_TASKS.discard)
 
-        (self.loop or _private_loop()).call_soon_threadsafe(start)
+        loop = self.loop or _private_loop()
+        loop.call_soon_threadsafe(start)
         return future
 
     def wait_for(self, future: Future[R]) -> R:
@@ -605,13 +611,13 @@ class _LoopEngine(Engine):
         self.wait_for(self.submit(run))
 
     def close(self, *, wait: bool = True) -> None:
-        """Close the pool. Those of a loop that has ended are dropped, since nothing can close them."""
+        """Close the pool. If its loop has ended, nothing can close the connections, so they are dropped."""
         if self.loop is not None and self.loop.is_closed():
             self.dispose(close=False)
             return
-        closing_ = self.submit(_close_pool)
+        future = self.submit(_close_pool)
         if wait and (self.loop is None or self.loop is not running_loop()):
-            self.wait_for(closing_)
+            self.wait_for(future)
 
 
 def _loop_ended_error() -> StorageError:

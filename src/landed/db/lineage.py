@@ -141,8 +141,8 @@ _NOTHING_SEEN: Final = Sighting()
 
 def last_sighting(context: AppContext) -> Sighting:
     """Return this process's last sighting, or the defaults if it has not checked the database."""
-    seen: Sighting = context.cache.get("lineage", _NOTHING_SEEN)
-    return seen
+    sighting: Sighting = context.cache.get("lineage", _NOTHING_SEEN)
+    return sighting
 
 
 def _current_sighting(db: AppConnection) -> Sighting:
@@ -158,13 +158,13 @@ def remember_sighting(context: AppContext, sighting: Sighting) -> None:
     if sighting.sidecar is None:
         return
     stored = Sighting(installation=sighting.installation, at=sighting.at, marks=sighting.marks)
-    draft = Path(f"{sighting.sidecar}.{secrets.token_hex(4)}")
+    temporary_file = Path(f"{sighting.sidecar}.{secrets.token_hex(4)}")
     try:
-        draft.write_bytes(msgspec.json.encode(stored))
-        draft.replace(sighting.sidecar)
+        temporary_file.write_bytes(msgspec.json.encode(stored))
+        temporary_file.replace(sighting.sidecar)
     except OSError:  # an older value only makes detection less sensitive
         with suppress(OSError):
-            draft.unlink()
+            temporary_file.unlink()
 
 
 def sidecar_of(conn: Connection) -> str | None:
@@ -203,20 +203,27 @@ SEEN_TYPES: Final[Mapping[str, TypeEngine[Any]]] = {
 """The parameters that ``has_changed`` needs."""
 
 
-def seen_values(seen: Sighting) -> dict[str, Any]:
+def seen_values(sighting: Sighting) -> dict[str, Any]:
     """Return the values of the ``SEEN_TYPES`` parameters."""
-    return {"seen_marks": seen.marks, "seen_server": seen.server, "seen_restores": seen.restores}
+    return {
+        "seen_marks": sighting.marks,
+        "seen_server": sighting.server,
+        "seen_restores": sighting.restores,
+    }
 
 
-def has_changed(seen: Any, *, on_postgres: bool, or_paused: bool) -> ColumnElement[bool]:
+def has_changed(seen_parameters: Any, *, on_postgres: bool, or_paused: bool) -> ColumnElement[bool]:
     """Return an SQL condition that the database may not be the one that this process checked.
 
-    ``seen`` maps the names in ``SEEN_TYPES`` to values or SQL expressions. With ``or_paused``, the
+    ``seen_parameters`` maps the names in ``SEEN_TYPES`` to values or SQL expressions. With ``or_paused``, the
     condition is also true while a detected restore waits for an operator.
     """
-    changes = [lineage.c.marks < seen["seen_marks"], lineage.c.restores != seen["seen_restores"]]
-    if on_postgres and seen["seen_server"] is not None:
-        changes.append(literal_column(f"({_SERVER})", Text) != seen["seen_server"])
+    changes = [
+        lineage.c.marks < seen_parameters["seen_marks"],
+        lineage.c.restores != seen_parameters["seen_restores"],
+    ]
+    if on_postgres and seen_parameters["seen_server"] is not None:
+        changes.append(literal_column(f"({_SERVER})", Text) != seen_parameters["seen_server"])
     if or_paused:
         changes.append(lineage.c.is_paused)
     return exists().select_from(lineage).where(or_(*changes)).correlate_except(lineage)
@@ -224,6 +231,6 @@ def has_changed(seen: Any, *, on_postgres: bool, or_paused: bool) -> ColumnEleme
 
 def is_sending_blocked(db: AppConnection) -> bool:
     """Return whether this process must not send effects, because of a possible restore."""
-    seen = seen_values(_current_sighting(db))
-    blocked = has_changed(seen, on_postgres=is_postgres(db.conn.dialect), or_paused=True)
+    seen_parameters = seen_values(_current_sighting(db))
+    blocked = has_changed(seen_parameters, on_postgres=is_postgres(db.conn.dialect), or_paused=True)
     return bool(db.conn.scalar(select(blocked)))

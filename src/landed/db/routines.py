@@ -4,7 +4,8 @@ They are stored functions because only a function can fix its planner settings w
 ``tasks`` grows from empty to millions of rows faster than its statistics are updated, so every query here must use
 its index whatever the statistics say. PostgreSQL also caches the plans, even behind a connection pooler.
 
-``worker/store/claims.py``, ``worker/execution/atomic_caller.py`` and ``db/markers.py`` call them, and have the equivalents for SQLite.
+``worker/store/claims.py``, ``worker/execution/atomic_caller.py`` and ``db/markers.py`` call them, and have
+the equivalents for SQLite.
 """
 
 from collections.abc import Sequence
@@ -257,7 +258,7 @@ $$"""
 def finishing_routines(columns: Sequence[str]) -> list[str]:
     """Return the functions and triggers that move a task to ``finished_tasks`` with these columns."""
     return [
-        *(one.format(columns=", ".join(columns)) for one in (_BEGIN, _BEGIN_BATCH)),
+        *(template.format(columns=", ".join(columns)) for template in (_BEGIN, _BEGIN_BATCH)),
         _END,
         _CHECK_KEY,
         "REVOKE EXECUTE ON FUNCTION landed.landed_end, landed.landed_check_key FROM PUBLIC",

@@ -66,13 +66,13 @@ class Key:
                 f"Key.shared takes a string that names one operation, not {name!r}. Write "
                 'Key.shared(f"refund/{order.id}").'
             )
-        return _create_key(name, None, None)
+        return _build_key(name, None, None)
 
     def __repr__(self) -> str:
         return f"<Key {self.value!r} of {self.caller or 'all callers'}>"
 
 
-def _create_key(value: str, caller: str | None, request: KeyedRequest | None) -> Key:
+def _build_key(value: str, caller: str | None, request: KeyedRequest | None) -> Key:
     key = object.__new__(Key)
     key.value = value
     key.caller = caller
@@ -152,7 +152,7 @@ class KeyedRequest(NamedTuple):
 def identify(
     caller: object, headers: Iterable[tuple[str, str]], form: HtmlForm | None = None
 ) -> RequestIdentity:
-    """Check a request's caller and key. Call it first, so that a stranger's body is not read.
+    """Check a request's caller and key. Call it first, so that an anonymous request's body is not read.
 
     Raises:
         KeyProblem: The request has no caller (401), or a header is missing or invalid (400).
@@ -162,9 +162,8 @@ def identify(
     name = format_caller(caller)
     lines = [(header.lower(), value) for header, value in headers]
     key = read_key(lines, form)
-    return RequestIdentity(
-        name, format_caller(caller, is_label=True), key, read_fence(lines), read_expiry(lines)
-    )
+    label = format_caller(caller, is_label=True)
+    return RequestIdentity(name, label, key, read_fence(lines), read_expiry(lines))
 
 
 def mint_request(
@@ -181,7 +180,7 @@ def mint_request(
 
 def create_key(request: KeyedRequest) -> Key:
     """Return the ``Key`` of a request."""
-    return _create_key(request.identity.key, request.identity.caller, request)
+    return _build_key(request.identity.key, request.identity.caller, request)
 
 
 def request_of(key: Key) -> KeyedRequest | None:
@@ -214,20 +213,20 @@ def bind_call(key: Key, function: Callable[..., Any], arguments: object) -> byte
     """
     inner = inspect.unwrap(function)
     name = full_name(inner) if hasattr(inner, "__qualname__") else "<callable>"
-    call = digest_parts(name.encode(), msgspec.msgpack.encode(_describe(arguments)))
+    call_digest = digest_parts(name.encode(), msgspec.msgpack.encode(_to_canonical(arguments)))
     if key._request is None:
         if "<" in name:
             raise ConfigurationError(
                 f"With Key.shared, a retry is recognized by its function and arguments, so {name} "
                 "cannot be used. Define the function in a module, and pass its inputs as arguments."
             )
-        return call
-    if key._is_decided or key._call not in (None, call):
+        return call_digest
+    if key._is_decided or key._call not in (None, call_digest):
         raise ConfigurationError(
             "A request's key is for one operation, and this request has used it already. Do all the "
             "work in one call."
         )
-    key._call = call
+    key._call = call_digest
     return key._request.fingerprint
 
 
@@ -246,10 +245,10 @@ def full_name(function: Callable[..., Any]) -> str:
     return f"{module}.{function.__qualname__}"
 
 
-def _describe(value: Any) -> object:
+def _to_canonical(value: Any) -> object:
     """Return nested lists of strings that are equal only for equal data, in every process."""
     if isinstance(value, Enum):
-        return [type(value).__name__, _describe(value.value)]
+        return [type(value).__name__, _to_canonical(value.value)]
     if value is None or isinstance(value, bool | bytes):
         return value
     if isinstance(value, str):
@@ -263,12 +262,15 @@ def _describe(value: Any) -> object:
     if isinstance(value, UUID | timedelta):
         return str(value)
     if isinstance(value, list | tuple):
-        return ["list", *map(_describe, value)]
+        return ["list", *map(_to_canonical, value)]
     if isinstance(value, set | frozenset | Mapping):
         members = value.items() if isinstance(value, Mapping) else value
-        return ["unordered", *sorted(msgspec.msgpack.encode(_describe(one)) for one in members)]
+        return [
+            "unordered",
+            *sorted(msgspec.msgpack.encode(_to_canonical(member)) for member in members),
+        ]
     if hasattr(value, "get_secret_value"):
-        return _describe(value.get_secret_value())
+        return _to_canonical(value.get_secret_value())
     if hasattr(value, "model_fields_set"):  # a default may be a new time or id in each attempt
         fields = {name: getattr(value, name) for name in value.model_fields_set}
     elif dataclasses.is_dataclass(value) and not isinstance(value, type):
@@ -281,16 +283,23 @@ def _describe(value: Any) -> object:
             "dates, UUIDs, enums, collections, dataclasses or Pydantic models."
         )
     # An absent field equals None, so a release that adds an optional one still recognizes a retry.
-    return [type(value).__name__, _describe({n: v for n, v in fields.items() if v is not None})]
+    return [
+        type(value).__name__,
+        _to_canonical(
+            {name: field_value for name, field_value in fields.items() if field_value is not None}
+        ),
+    ]
 
 
 def _format_number(number: float | Decimal) -> str:
     """Return the same string for ``5``, ``5.0`` and ``Decimal("5.00")``, without rounding."""
-    sign, digits, exponent = Decimal(
-        repr(number) if isinstance(number, float) else number
-    ).as_tuple()
+    decimal = Decimal(repr(number) if isinstance(number, float) else number)
+    sign, digits, exponent = decimal.as_tuple()
     text = "".join(map(str, digits))
     if not isinstance(exponent, int):
         return f"{sign}{exponent}"
     significant = text.rstrip("0")
-    return f"{sign}:{significant}e{exponent + len(text) - len(significant)}" if significant else "0"
+    if not significant:
+        return "0"
+    trailing_zeros = len(text) - len(significant)
+    return f"{sign}:{significant}e{exponent + trailing_zeros}"

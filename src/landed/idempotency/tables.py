@@ -41,9 +41,8 @@ keys: Final = Table(
     "landed_idempotency_keys",
     metadata,
     Column("key_digest", LargeBinary, primary_key=True),  # of the scope and the key; never erased
-    Column(
-        "scope_digest", LargeBinary, nullable=False
-    ),  # identifies the caller; empty after erasure
+    # Identifies the caller. It is empty after erasure.
+    Column("scope_digest", LargeBinary, nullable=False),
     Column(
         "state",
         Text,
@@ -140,12 +139,12 @@ def ensure_tables(conn: Connection, *, auto_migrate: bool, is_inline: bool) -> N
 def _create_separately(engine: Engine) -> None:
     pool = engine.pool.recreate()
     try:
-        with Deadline(engine), _connect(engine, pool) as separate:
+        with Deadline(engine), _connect(engine, pool) as conn:
             # Not as an option: SQLAlchemy fails to restore a level spelled like "REPEATABLE_READ".
-            driver: Any = separate.connection.dbapi_connection
+            driver: Any = conn.connection.dbapi_connection
             engine.dialect.set_isolation_level(driver, "READ COMMITTED")
-            with separate.begin():
-                create_tables(separate)
+            with conn.begin():
+                create_tables(conn)
     finally:
         pool.dispose()
 

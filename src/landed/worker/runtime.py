@@ -166,14 +166,15 @@ class Runtime:
         """Set by the application. Finds an aggregate, as ``FindHistory`` in ``ops/aggregates.py``."""
         self.run_queue: Callable[[str], Awaitable[object]] | None = None
         """Set by tests that have no background worker. Runs the due work of the named queue."""
-        self._borrowed: Database | None = None
+        self._test_database: Database | None = None
         """A test's connection, which replaces the pool. See ``borrow``."""
         self.has_secrets = False
         self._worker_engine = worker_engine
         self._pool_size = pool_size
         self._bind: object = None
         """The application's engine at the time when ``engine`` was derived from it."""
-        self._is_open = self._is_prepared = False
+        self._is_open = False
+        self._is_prepared = False
         self._startups: dict[int, Startup] = {}
 
     # --- Startup and shutdown ---------------------------------------------------------------------
@@ -207,8 +208,8 @@ class Runtime:
 
         On SQLite, each of its transactions takes the write lock when it begins.
         """
-        if self._borrowed is not None:
-            return self._borrowed.engine
+        if self._test_database is not None:
+            return self._test_database.engine
         bind = self.sessions.kw.get("bind")
         if bind is None or not hasattr(bind, "url"):
             raise ConfigurationError(
@@ -234,7 +235,7 @@ class Runtime:
     @property
     def database(self) -> Database:
         """The database for Landed's own transactions. The first of them starts the application."""
-        return self._borrowed or Database(self.engine, self._start)
+        return self._test_database or Database(self.engine, self._start)
 
     @property
     def background_database(self) -> Database:
@@ -249,7 +250,8 @@ class Runtime:
         """Warn if ``worker_engine`` is too small for synchronous handlers that hold ``count`` connections."""
         if self.is_in_harness or self._worker_engine is None:
             return
-        if (limit := pool_limit(self.engine)) is not None and limit <= count:
+        limit = pool_limit(self.engine)
+        if limit is not None and limit <= count:
             message = (
                 f"Handlers and jobs can hold {count} connections at once, but worker_engine allows {limit}. "
                 f"They will delay all other work. Allow at least {count + 1}, or lower their concurrency."
@@ -273,7 +275,7 @@ class Runtime:
         """
         self.has_secrets = True
         errors: list[ConfigurationError] = []
-        for secrets in sorted(self.secrets.values(), key=lambda one: one.is_outbound):
+        for secrets in sorted(self.secrets.values(), key=lambda secrets: secrets.is_outbound):
             if secrets.is_outbound and not is_sending:
                 continue
             try:
@@ -341,7 +343,7 @@ class Runtime:
     @property
     def is_in_harness(self) -> bool:
         """Whether a test harness drives the application, on the test's own connection."""
-        return self._borrowed is not None
+        return self._test_database is not None
 
     @property
     def is_in_test(self) -> bool:
@@ -396,7 +398,7 @@ class Runtime:
         attempt = self._startup.run_in_background(self._prepare_on_own_connection)
         if attempt.has_succeeded_in_time():
             return
-        with connect() as conn, self._own_rights(conn):
+        with connect() as conn, self._using_own_rights(conn):
             migrations.check_privileges(conn, migrations.CORE)
             if migrations.read_version(conn) >= migrations.CORE.newest or not self.auto_migrate:
                 self._open_within(conn, self.on_open, self.on_enqueue_early)
@@ -440,17 +442,19 @@ class Runtime:
         The registry is rebuilt on entry and discarded on exit, so the test may patch it.
         """
         self._reset()
-        self._borrowed = database
+        self._test_database = database
         self.app_context = database.context
         try:
             self.registry.freeze()
             yield
         finally:
             self._reset()
-            self._borrowed = self.run_queue = None
+            self._test_database = None
+            self.run_queue = None
 
     def _reset(self) -> None:
-        self._is_open = self._is_prepared = False
+        self._is_open = False
+        self._is_prepared = False
         self._bind = None
         for name in ("registry", "engine", "notifier", "app_context"):
             vars(self).pop(name, None)
@@ -560,10 +564,10 @@ class Runtime:
 
     def _run_with_own_rights(self, work: Callable[[Tx], R], tx: Tx) -> R:
         """Call ``work``, and suspend a tenant's role meanwhile if it cannot use Landed's tables."""
-        with self._own_rights(tx.conn):
+        with self._using_own_rights(tx.conn):
             return work(tx)
 
-    def _own_rights(self, conn: Connection) -> AbstractContextManager[object]:
+    def _using_own_rights(self, conn: Connection) -> AbstractContextManager[object]:
         return nullcontext() if self.tenants is None else as_login_role(conn, restricted_role(conn))
 
     def numbers_at_commit(self, tx: Tx) -> bool:
@@ -630,15 +634,16 @@ class Runtime:
 
         The transaction is begun if necessary. Workers are woken after it commits.
         """
-        found = attached_tx(session)
-        if found is not None:
+        handler_tx = attached_tx(session)
+        if handler_tx is not None:
             write_connection(session)  # otherwise the session's rollback would not cover the write
-            return found
-        is_other = not self.is_in_harness and is_other_database(
+            return handler_tx
+        is_other_bind = not self.is_in_harness and is_other_database(
             write_bind(session), self.sessions.kw.get("bind")
         )
-        if is_other and is_test_running():
-            return self.begin(self._open_test_database(write_connection(session)), "local", session)
+        if is_other_bind and is_test_running():
+            db = self._open_test_database(write_connection(session))
+            return self.begin(db, "local", session)
         try:
             self.prepare_for(session)
         except StorageError as e:
@@ -650,7 +655,7 @@ class Runtime:
             ) from e
         conn = write_connection(session)
         reject_autocommit(conn)
-        if is_other:
+        if is_other_bind:
             check_has_tables(conn)
         self._notify_after_commit(session)
         return self.begin(self.app_context.on(conn), "local", session)
@@ -687,7 +692,8 @@ class Runtime:
 
     def use_running_loop(self) -> None:
         """Make other threads run an async engine's I/O on the caller's event loop."""
-        if isinstance(engine := self._worker_engine or self.sessions.kw.get("bind"), AsyncEngine):
+        engine = self._worker_engine or self.sessions.kw.get("bind")
+        if isinstance(engine, AsyncEngine):
             use_running_loop(engine)
 
     def begin(self, db: AppConnection, cause: str, session: Session | None = None) -> Tx:

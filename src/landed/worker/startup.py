@@ -45,7 +45,9 @@ class StartupAttempt:
 
         Any other error of the startup is raised.
         """
-        if not create_waiter(self.result)(max(self._patient_until_s - time.monotonic(), 0)):
+        has_ended_within = create_waiter(self.result)
+        remaining_s = max(self._patient_until_s - time.monotonic(), 0)
+        if not has_ended_within(remaining_s):
             return False
         if is_outage(self.result.exception()):
             return False
@@ -65,12 +67,12 @@ class Startup:
 
     def __init__(self) -> None:
         self.lock = threading.Lock()
-        self._choosing = threading.Lock()
+        self._attempt_lock = threading.Lock()
         self._attempt: StartupAttempt | None = None
 
     def run_in_background(self, start: Callable[[], None]) -> StartupAttempt:
         """Return the attempt that is in progress, or begin a new one."""
-        with self._choosing:
+        with self._attempt_lock:
             if self._attempt is None or self._attempt.result.done():
                 self._attempt = StartupAttempt(start)
             return self._attempt

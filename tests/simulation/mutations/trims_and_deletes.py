@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from landed.log.model import Lifecycle, Trimmed
 from landed.log.model import validation as validation_module
 from landed.log.storage.group_commit import writer
-from landed.log.storage.group_commit.uncommitted import Group, UncommittedState
+from landed.log.storage.group_commit.uncommitted import CommitGroup, UncommittedState
 from landed.log.storage.group_commit.writer import GroupCommitWriter
 from landed.log.storage.interface import Stored
 from landed.log.storage.memory import MemoryStore
@@ -97,12 +97,12 @@ def delete_forgets_sequences(swap: Swap) -> None:
     caught_by=_AT_ONCE,
 )
 def life_begins_anew(swap: Swap) -> None:
-    appended = swap.sound(validation_module, "_appended")
+    appended = swap.sound(validation_module, "_head_after_append")
 
     def anew(head: Any, *rest: Any) -> Any:
         return appended(replace(head, allow_continuation=False), *rest)
 
-    swap(validation_module, "_appended", anew)
+    swap(validation_module, "_head_after_append", anew)
 
 
 @_rule(
@@ -125,7 +125,7 @@ def closed_is_opened(swap: Swap) -> None:
     caught_by=_AT_ONCE,
 )
 def old_life_is_shown(swap: Swap) -> None:
-    take, read = MemoryStore._take, MemoryStore.read
+    take, read = MemoryStore._apply, MemoryStore.read
 
     def one_life(self: MemoryStore, staged: Any) -> None:
         take(self, staged)
@@ -139,7 +139,7 @@ def old_life_is_shown(swap: Swap) -> None:
         lifecycle = self._generations.get((requested.key, head.generation), {})
         return read(self, requested, replace(head, version=max([head.version, *lifecycle])), budget)
 
-    swap(MemoryStore, "_take", one_life)
+    swap(MemoryStore, "_apply", one_life)
     swap(MemoryStore, "read", reading)
 
 
@@ -149,13 +149,13 @@ def old_life_is_shown(swap: Swap) -> None:
     caught_by=_AT_ONCE,
 )
 def batch_cut_short(swap: Swap) -> None:
-    add = Group.add_write
+    add = CommitGroup.add_write
 
-    def cutting(self: Group, write: Any, *rest: Any) -> int:
+    def cutting(self: CommitGroup, write: Any, *rest: Any) -> int:
         short = [part._replace(events=part.events[:-1] or part.events) for part in write.parts]
         return add(self, write._replace(parts=tuple(short)), *rest)
 
-    swap(Group, "add_write", cutting)
+    swap(CommitGroup, "add_write", cutting)
 
 
 @_rule(

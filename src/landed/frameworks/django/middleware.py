@@ -36,7 +36,8 @@ class Middleware:
 
     def __call__(self, request: Any) -> Any:
         """Return the application's response, or the stored response of an earlier request."""
-        attempt = request.landed_attempt = RequestAttempt()
+        attempt = RequestAttempt()
+        request.landed_attempt = attempt
         if request.method in SAFE_METHODS:
             return self._get_response(request)
         if self._is_async:
@@ -83,9 +84,8 @@ class Middleware:
 class AsgiMiddleware(Middleware):
     """:class:`Middleware` for an ASGI server, where it keeps the response of a client that has left."""
 
-    sync_capable = (
-        False  # or one synchronous middleware makes this one synchronous, and cancellable
-    )
+    # Otherwise one synchronous middleware would make this one synchronous, and so cancellable.
+    sync_capable = False
 
 
 def _finish(attempt: RequestAttempt, response: Any) -> Any:
@@ -93,8 +93,10 @@ def _finish(attempt: RequestAttempt, response: Any) -> Any:
         attempt.record_head(response.status_code, response.items())
     if response is not None and attempt.keeps_key:
         if response.streaming:
-            record = attempt.record_async_stream if response.is_async else attempt.record_stream
-            response.streaming_content = record(response.streaming_content)
+            record_stream = (
+                attempt.record_async_stream if response.is_async else attempt.record_stream
+            )
+            response.streaming_content = record_stream(response.streaming_content)
             return response
         attempt.record_body(response.content, is_last=True)
     attempt.finish_sync()
@@ -107,7 +109,7 @@ def problem_response(request: Any, problem: Problem) -> Any:
     """Return a problem as an HTML page for a browser, and as a problem document otherwise."""
     status = problem.status
     headers = problem.headers
-    # A page that a replay replaces would use up the user's messages.
+    # A replay would replace the page, and rendering it would use up the user's messages.
     is_replaced = hasattr(request, "landed_attempt") and request.landed_attempt.replay is not None
     if is_replaced or "text/html" not in request.headers.get("Accept", ""):
         return HttpResponse(problem.document(), PROBLEM_TYPE, status, headers=headers)

@@ -53,7 +53,7 @@ def problem_response(problem: Problem) -> Any:
     respond = flask.current_app.response_class
     status = problem.status
     headers = problem.headers
-    # A page that a replay replaces would use up the user's flashed messages.
+    # A replay would replace the page, and rendering it would use up the user's flashed messages.
     is_replaced = ATTEMPT in flask.request.environ and current_attempt().replay is not None
     if is_replaced or "text/html" not in flask.request.headers.get("Accept", ""):
         return respond(problem.document(), status, headers, content_type=PROBLEM_TYPE)
@@ -69,13 +69,14 @@ def problem_response(problem: Problem) -> Any:
 
 def _serve(app: Any, environ: dict[str, Any], start_response: Any) -> Iterable[bytes]:
     """Store the response after all application code has run, including the teardown functions."""
-    attempt = environ[ATTEMPT] = RequestAttempt()
+    attempt = RequestAttempt()
+    environ[ATTEMPT] = attempt
     record_body(environ)
     length: int | None = None
     has_started = False
     withheld: list[tuple[str, Any]] = []
 
-    def record(status: str, headers: Any, *error: Any) -> Any:
+    def record_start(status: str, headers: Any, *error: Any) -> Any:
         nonlocal length, has_started
         has_started = True
         if attempt.is_claimed:
@@ -89,7 +90,7 @@ def _serve(app: Any, environ: dict[str, Any], start_response: Any) -> Iterable[b
 
     is_streaming = False
     try:
-        body: Iterable[bytes] = app(environ, record)
+        body: Iterable[bytes] = app(environ, record_start)
         if not has_started:  # a generator calls the application at its first chunk
             rest = ClosingIterator(body)
             body = ClosingIterator(chain(list(islice(rest, 1)), rest), rest.close)
@@ -99,17 +100,20 @@ def _serve(app: Any, environ: dict[str, Any], start_response: Any) -> Iterable[b
         close = ClosingIterator(body).close
         if withheld:
             attempt.finish_sync()
-            if (replay := attempt.replay) is None:
+            replay = attempt.replay
+            if replay is None:
                 start_response(*withheld[-1])
             else:
                 response = flask.Response(replay.body, replay.status, list(replay.headers))
                 body = ClosingIterator(response(environ, start_response), close)
-        elif is_streaming := length is None and attempt.keeps_key:
+        elif length is None and attempt.keeps_key:
+            is_streaming = True
             body = ClosingIterator(attempt.record_stream(body), [close, attempt.finish_sync])
         elif length is None or length > STORED_BYTES_MAX:
             attempt.record_body(None, is_last=True)
         else:
-            attempt.record_body(content := b"".join(body), is_last=True)
+            content = b"".join(body)
+            attempt.record_body(content, is_last=True)
             body = ClosingIterator([content], close)
     except BaseException as e:
         attempt.record_error(e)

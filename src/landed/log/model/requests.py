@@ -113,8 +113,8 @@ def select(filters: ReadFilters, batch: Batch) -> Batch | None:
         return None
     if not has_event_conditions(filters):
         return batch
-    kept = tuple(event for event in batch.events if selects_event(filters, event))
-    return batch._replace(events=kept) if kept else None
+    events = tuple(event for event in batch.events if selects_event(filters, event))
+    return batch._replace(events=events) if events else None
 
 
 def _within(value: int, low: int | None, high: int | None) -> bool:
@@ -268,8 +268,6 @@ Request = Mutation | Read | GetDetails | FeedRead
 
 def keys_of(change: Mutation | PlainWrite) -> list[AggregateKey]:
     """Return the keys of the aggregates in a request."""
-    return (
-        [change.key]
-        if isinstance(change, (Trim, PlainWrite))
-        else [part.key for part in change.parts]
-    )
+    if isinstance(change, (Trim, PlainWrite)):
+        return [change.key]
+    return [part.key for part in change.parts]

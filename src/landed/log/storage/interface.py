@@ -73,10 +73,13 @@ class AggregateState:
 
     def __init__(self, key: AggregateKey, head: Head) -> None:
         self.key = key
-        self.visible = self.accepted = head
-        self.pending_client = self.client = None
+        self.visible = head
+        self.accepted = head
+        self.pending_client = None
+        self.client = None
         self.pending_seq = 0
-        self.highest_seq = self.number = 0
+        self.highest_seq = 0
+        self.number = 0
         self.used_in = -1
 
 
@@ -296,15 +299,15 @@ def submit_all(engine: Engine, requests: Sequence[Request]) -> asyncio.Future[li
     responses: list[LogResponse | None] = [None] * len(requests)
     missing = len(requests)
 
-    def done(at: int, response: LogResponse) -> None:
+    def done(index: int, response: LogResponse) -> None:
         nonlocal missing
-        responses[at] = response
+        responses[index] = response
         missing -= 1
         if not missing and not future.done():
             future.set_result([response for response in responses if response is not None])
 
-    for at, request in enumerate(requests):
-        engine.submit(request, MethodType(done, at))  # cheaper than functools.partial
+    for index, request in enumerate(requests):
+        engine.submit(request, MethodType(done, index))  # cheaper than functools.partial
     if not requests:
         future.set_result([])
     return future

@@ -74,9 +74,8 @@ class ArgumentCodec:
         for omit_defaults in (False, True):
             try:
                 encoded = self.dump(value, omit_defaults=omit_defaults)
-                restored = self.decode(
-                    EncodedArgument(json.loads(canonical_json(encoded.value)), encoded.unset)
-                )
+                stored_value = json.loads(canonical_json(encoded.value))
+                restored = self.decode(EncodedArgument(stored_value, encoded.unset))
             except NameError as e:
                 raise TypeError(
                     f"The types of the fields in this {type(value).__name__} are needed to store it, but "
@@ -88,7 +87,9 @@ class ArgumentCodec:
             lost_enum = self._annotation is Any and isinstance(value, Enum)
             if is_same(value, restored) and not lost_enum:
                 return encoded
-            problem = problem or f"would not arrive unchanged. {self._advice(value, restored)}"
+            problem = (
+                problem or f"would not arrive unchanged. {self._format_advice(value, restored)}"
+            )
         raise TypeError(f"This {type(value).__name__} {problem}")
 
     def decode(self, encoded: EncodedArgument) -> Any:
@@ -114,14 +115,8 @@ class ArgumentCodec:
                 value, str_keys=True, order=self._order, enc_hook=to_plain
             )
             return EncodedArgument(builtins)
-        unset = [
-            {n: f for n, f in type(model).model_fields.items() if n not in model.model_fields_set}
-            for model in _nested_models(value)
-        ]
-        constant = (None, list, dict, set)
-        if omit_defaults and any(
-            f.default_factory not in constant for u in unset for f in u.values()
-        ):
+        unset = [_unset_fields(model) for model in _nested_models(value)]
+        if omit_defaults and any(map(_has_variable_default, unset)):
             raise ValueError("A field that has a default factory cannot be omitted from storage.")
         dumped = self._adapter.dump_python(
             value,
@@ -136,11 +131,13 @@ class ArgumentCodec:
     def example(self) -> str:
         """Return an empty string that has the annotated type's fields, with which to check a template."""
         bases = getattr(self._annotation, "__mro__", ())
-        fields = {name: "" for base in bases for name in annotations_of(base)}
-        example: str = type("Example", (str,), {n: "" for n in fields if n[0] != "_"})()
+        field_names = [name for base in bases for name in annotations_of(base)]
+        attributes = {name: "" for name in field_names if not name.startswith("_")}
+        example_class = type("Example", (str,), attributes)
+        example: str = example_class()
         return example
 
-    def _advice(self, value: Any, restored: Any) -> str:
+    def _format_advice(self, value: Any, restored: Any) -> str:
         if type(restored) is not type(value):
             return (
                 f"It would arrive as {type(restored).__name__}. Annotate the parameter with the type that "
@@ -162,12 +159,28 @@ class ArgumentCodec:
         return TypeAdapter(self._annotation)
 
 
+def _unset_fields(model: Any) -> dict[str, Any]:
+    """Return the fields of a Pydantic model that have their default value, by name."""
+    fields = type(model).model_fields
+    return {name: field for name, field in fields.items() if name not in model.model_fields_set}
+
+
+def _has_variable_default(fields: Mapping[str, Any]) -> bool:
+    """Return whether one of these Pydantic fields may get another default value next time."""
+    constant_factories = (None, list, dict, set)
+    return any(field.default_factory not in constant_factories for field in fields.values())
+
+
 def describe_conversion_error(error: Exception) -> str:
     """Format an error from converting an argument to or from JSON, omitting the argument's value."""
     errors = getattr(error, "errors", None)
     if not callable(errors):
         return str(error)
-    return "; ".join(f"{'.'.join(map(str, one['loc']))}: {one['msg']}" for one in errors()[:3])
+    problems = []
+    for problem in errors()[:3]:
+        location = ".".join(map(str, problem["loc"]))
+        problems.append(f"{location}: {problem['msg']}")
+    return "; ".join(problems)
 
 
 def is_same(passed: Any, restored: Any) -> bool:
@@ -209,7 +222,10 @@ def _read_fields(value: Any) -> Mapping[str, Any] | None:
         return {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
     if isinstance(value, msgspec.Struct):
         return msgspec.structs.asdict(value)
-    return value._asdict() if isinstance(value, tuple) and hasattr(value, "_asdict") else None
+    if isinstance(value, tuple) and hasattr(value, "_asdict"):
+        fields: Mapping[str, Any] = value._asdict()
+        return fields
+    return None
 
 
 def _nested_models(value: Any) -> Iterator[Any]:
@@ -228,10 +244,10 @@ def nested_values(value: Any) -> Iterator[Any]:
             yield from nested_values(item)
 
 
-def _mentions_pydantic(annotation: Any, seen: set[int]) -> bool:
-    if id(annotation) in seen:
+def _mentions_pydantic(annotation: Any, visited_ids: set[int]) -> bool:
+    if id(annotation) in visited_ids:
         return False
-    seen.add(id(annotation))
+    visited_ids.add(id(annotation))
     if hasattr(annotation, "__get_pydantic_core_schema__") or hasattr(
         annotation, "__pydantic_fields__"
     ):
@@ -239,7 +255,7 @@ def _mentions_pydantic(annotation: Any, seen: set[int]) -> bool:
     inner = typing.get_args(annotation)
     if dataclasses.is_dataclass(annotation) or typing.is_typeddict(annotation):
         inner = tuple(typing.get_type_hints(annotation).values())
-    return any(_mentions_pydantic(one, seen) for one in inner)
+    return any(_mentions_pydantic(argument, visited_ids) for argument in inner)
 
 
 # --- Limits
@@ -335,9 +351,8 @@ class FunctionLimits:
         """Return the delay before the next retry in microseconds, or ``None`` if ``backoff`` is not set."""
         if self.backoff_s is None:
             return None
-        step_s = min(
-            self.backoff_s * (1 << min(previous_retries, 32)), max(self.backoff_s, BACKOFF_MAX_S)
-        )
+        doubled_s = self.backoff_s * (1 << min(previous_retries, 32))
+        step_s = min(doubled_s, max(self.backoff_s, BACKOFF_MAX_S))
         return int(step_s * (1 + _JITTER * rng.random()) * 1_000_000)
 
 
@@ -393,14 +408,14 @@ class FunctionSpec:
         session = f"{self.session}: {'AsyncSession' if self.is_async else 'Session'}"
         return f"{self.name}({', '.join([*parameters, session] if self.session else parameters)})"
 
-    def call(self, session: object, /, *first: Any, **given: Any) -> Any:
+    def call(self, session: object, /, *args: Any, **kwargs: Any) -> Any:
         """Call the application's function and return its result.
 
         ``session`` is the database session, which is passed only if the function takes one.
-        ``first`` and ``given`` are the other positional and keyword arguments.
+        ``args`` and ``kwargs`` are the other positional and keyword arguments.
         """
         names = (parameter.name for parameter in self.parameters)
-        arguments = {**dict(zip(names, first, strict=False)), **given}
+        arguments = {**dict(zip(names, args, strict=False)), **kwargs}
         if self.session is not None:
             arguments[self.session] = session
         return self.function(**arguments)
@@ -429,7 +444,7 @@ def inspect_function(
             reverse), the type of a parameter is undefined, or a limit is invalid.
     """
     parameters = _resolve_parameters(function, receives, takes_client=takes_client)
-    sessions = [p for p in parameters if session_class(p.annotation)]
+    sessions = [parameter for parameter in parameters if session_class(parameter.annotation)]
     inner = inspect.unwrap(function)
     if inspect.isgeneratorfunction(inner) or inspect.isasyncgenfunction(inner):
         raise ConfigurationError(
@@ -437,11 +452,10 @@ def inspect_function(
         )
     # A decorator's synchronous wrapper may return the coroutine of an `async def`.
     is_async = inspect.iscoroutinefunction(function) or (
-        inspect.iscoroutinefunction(inner)
-        and any(issubclass(session_class(p.annotation) or Session, AsyncSession) for p in sessions)
+        inspect.iscoroutinefunction(inner) and any(map(_is_async_session, sessions))
     )
     for session in sessions:
-        if issubclass(session_class(session.annotation) or Session, AsyncSession) != is_async:
+        if _is_async_session(session) != is_async:
             raise ConfigurationError(
                 f"{function.__name__} is {'async' if is_async else 'synchronous'}, so its session must be too. "
                 f"Write `{session.name}: {'AsyncSession' if is_async else 'Session'}`."
@@ -452,19 +466,23 @@ def inspect_function(
         is_async=is_async,
         session=sessions[0].name if sessions else None,
         session_class=session_class(sessions[0].annotation) if sessions else None,
-        parameters=tuple(p for p in parameters if p not in sessions),
+        parameters=tuple(parameter for parameter in parameters if parameter not in sessions),
         limits=FunctionLimits.parse(name or function.__name__, limits or {}),
     )
+
+
+def _is_async_session(parameter: inspect.Parameter) -> bool:
+    return issubclass(session_class(parameter.annotation) or Session, AsyncSession)
 
 
 def _resolve_parameters(
     function: Callable[..., Any], receives: Iterable[type], *, takes_client: bool
 ) -> list[inspect.Parameter]:
-    known = {kind.__name__: kind for kind in (Session, AsyncSession, Batch, *receives)}
+    known_types = {kind.__name__: kind for kind in (Session, AsyncSession, Batch, *receives)}
     parameters: list[inspect.Parameter] = []
     for parameter in signature_of(function).parameters.values():
         try:
-            annotation = resolve_annotation(function, parameter.annotation, known=known)
+            annotation = resolve_annotation(function, parameter.annotation, known=known_types)
         except NameError as e:
             is_client = takes_client and not parameters
             if not is_client:
@@ -515,7 +533,10 @@ def check_batch(spec: FunctionSpec, batch: object) -> FunctionSpec:
         ConfigurationError: The option is invalid, or does not match the function's signature.
     """
     size = _parse_count(spec.name, "batch", batch, minimum=1)
-    kinds = [typing.get_origin(one.annotation) or one.annotation for one in spec.parameters]
+    kinds = [
+        typing.get_origin(parameter.annotation) or parameter.annotation
+        for parameter in spec.parameters
+    ]
     if size is None:
         if Batch in kinds:
             raise ConfigurationError(f"{spec.name} takes a Batch. Pass batch=50 to its decorator.")
@@ -547,14 +568,14 @@ def calling_module() -> str:
     return next((name for name in names if not name.startswith("landed.")), "")
 
 
-def check_strings(owner: str, option: str, given: Iterable[str]) -> tuple[str, ...]:
+def check_strings(owner: str, option: str, strings: Iterable[str]) -> tuple[str, ...]:
     """Return the strings given for a configuration option, without duplicates.
 
     Raises ``ConfigurationError`` if a value is empty or not a string.
     """
-    values: tuple[object, ...] = (given,) if isinstance(given, str) else tuple(given)
+    values: tuple[object, ...] = (strings,) if isinstance(strings, str) else tuple(strings)
     if not all(isinstance(value, str) and value for value in values):
-        raise ConfigurationError(f"{owner}: {option} must be non-empty strings, not {given!r}.")
+        raise ConfigurationError(f"{owner}: {option} must be non-empty strings, not {strings!r}.")
     return tuple(dict.fromkeys(map(str, values)))
 
 
@@ -574,8 +595,12 @@ def uses_parameter(function: Callable[..., Any], name: str) -> bool:
     code = getattr(inspect.unwrap(function), "__code__", None)
     if code is None or name in code.co_cellvars:
         return True
-    loads = [one.argval for one in dis.get_instructions(code) if "LOAD_FAST" in one.opname]
-    return any(name in (names if isinstance(names, tuple) else (names,)) for names in loads)
+    for instruction in dis.get_instructions(code):
+        if "LOAD_FAST" in instruction.opname:
+            loaded = instruction.argval  # from Python 3.13, one instruction may load two variables
+            if name in (loaded if isinstance(loaded, tuple) else (loaded,)):
+                return True
+    return False
 
 
 class Arguments:
@@ -592,11 +617,11 @@ class Arguments:
 
     def __init__(self, name: str, parameters: Sequence[inspect.Parameter], key: str | None) -> None:
         self._name = name
-        self._types = {
+        self._codecs = {
             parameter.name: ArgumentCodec(parameter.annotation) for parameter in parameters
         }
-        variable = (inspect.Parameter.VAR_POSITIONAL, inspect.Parameter.VAR_KEYWORD)
-        if any(p.kind in variable for p in parameters):
+        variadic_kinds = (inspect.Parameter.VAR_POSITIONAL, inspect.Parameter.VAR_KEYWORD)
+        if any(parameter.kind in variadic_kinds for parameter in parameters):
             raise ConfigurationError(f"{name} has *args or **kwargs. Name each parameter.")
         if key is not None and not parameters:
             raise ConfigurationError(
@@ -613,10 +638,12 @@ class Arguments:
 
     def describe(self) -> dict[str, str]:
         """Return each parameter's type name, followed by ``=`` if it has a default."""
-        return {
-            name: getattr(one.annotation, "__name__", "") + "=" * (one.default is not one.empty)
-            for name, one in self._signature.parameters.items()
-        }
+        descriptions = {}
+        for name, parameter in self._signature.parameters.items():
+            type_name = getattr(parameter.annotation, "__name__", "")
+            has_default = parameter.default is not parameter.empty
+            descriptions[name] = f"{type_name}=" if has_default else type_name
+        return descriptions
 
     def parse_template(self, option: str, template: object) -> list[str]:
         """Return the parameter names in a template such as ``"{order}/{part}"``.
@@ -625,15 +652,15 @@ class Arguments:
             ConfigurationError: The template is malformed, or names a parameter that the job or
                 effect does not have.
         """
-        names = ", ".join(self._types)
-        if not isinstance(template, str) or not template or template in self._types:
+        names = ", ".join(self._codecs)
+        if not isinstance(template, str) or not template or template in self._codecs:
             is_name = isinstance(template, str) and template
-            example = template if is_name else next(iter(self._types), "parameter")
+            example = template if is_name else next(iter(self._codecs), "parameter")
             raise ConfigurationError(
                 f'{self._name}: {option}={template!r} is not a template. Write {option}="{{{example}}}"'
             )
         try:
-            template.format(**{name: one.example() for name, one in self._types.items()})
+            template.format(**{name: codec.example() for name, codec in self._codecs.items()})
         except (KeyError, IndexError, AttributeError, ValueError):
             raise ConfigurationError(
                 f'{self._name}: {option}="{template}" names an unknown parameter. The parameters are: {names}.'
@@ -654,16 +681,16 @@ class Arguments:
 
         return fill
 
-    def encode(self, args: Sequence[Any], given: Mapping[str, Any]) -> tuple[str, dict[str, Json]]:
+    def encode(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> tuple[str, dict[str, Json]]:
         """Return a call's deduplication key, such as ``"77"``, and its arguments as JSON.
 
         Raises:
             TypeError: The function does not accept the arguments, or storing one would change it.
         """
         try:
-            bound = self._signature.bind(*args, **given).arguments
+            bound = self._signature.bind(*args, **kwargs).arguments
         except TypeError as e:
-            signature = f"{self._name}({', '.join(self._types)})"
+            signature = f"{self._name}({', '.join(self._codecs)})"
             raise TypeError(
                 f"{signature}: {e}. Pass the session first, then these arguments. Pass an option "
                 f"as in {self._name}.options(after=…).later(…)."
@@ -674,13 +701,13 @@ class Arguments:
         unset: dict[str, Json] = {}
         for name, value in bound.items():
             try:
-                document[name], unset[name] = self._types[name].encode(value)
+                document[name], unset[name] = self._codecs[name].encode(value)
             except TypeError as e:
                 raise TypeError(f"{self._name}({name}=…): {e}") from None
         if any(unset.values()):
             document[_UNSET] = {name: fields for name, fields in unset.items() if fields}
-        named = {name: _to_key_part(value) for name, value in bound.items()}
-        return self.key.format(**named), document
+        key_parts = {name: _to_key_part(value) for name, value in bound.items()}
+        return self.key.format(**key_parts), document
 
     def decode(self, document: Mapping[str, Json]) -> dict[str, Any]:
         """Return the stored arguments as their annotated types.
@@ -688,17 +715,17 @@ class Arguments:
         Raises:
             TypeError: An argument does not match its annotation, which another release may have changed.
         """
-        found = {}
+        arguments = {}
         unset: Any = document.get(_UNSET, {})
         for name, value in document.items():
             if name == _UNSET:
                 continue
             try:
-                codec = self._types.get(name) or ArgumentCodec(Any)
-                found[name] = codec.decode(EncodedArgument(value, unset.get(name)))
+                codec = self._codecs.get(name) or ArgumentCodec(Any)
+                arguments[name] = codec.decode(EncodedArgument(value, unset.get(name)))
             except Exception as e:  # noqa: BLE001  # the application's validators may raise anything
                 raise TypeError(f"{self._name}({name}=…): {describe_conversion_error(e)}") from None
-        return found
+        return arguments
 
     def mismatch(self, stored: bytes) -> str | None:
         """Return why the stored arguments do not fit the function's current signature, or ``None`` if they fit."""
@@ -706,7 +733,7 @@ class Arguments:
             self._signature.bind(**self.decode(json.loads(stored)))
         except TypeError as e:
             return (
-                f"The stored arguments do not match {self._name}({', '.join(self._types)}): {e}. Give a new "
+                f"The stored arguments do not match {self._name}({', '.join(self._codecs)}): {e}. Give a new "
                 "parameter a default value, and keep an old one until the waiting work is done"
             )
         return None
@@ -720,20 +747,27 @@ def to_comparable(stored: bytes) -> bytes:
     if b":null" not in stored and _UNSET.encode() not in stored:
         return stored
     document = json.loads(
-        stored, object_hook=lambda fields: {n: v for n, v in fields.items() if v is not None}
+        stored,
+        object_hook=lambda fields: {
+            name: value for name, value in fields.items() if value is not None
+        },
     )
     document.pop(_UNSET, None)
     return canonical_json(document)
 
 
-def changed_arguments(stored: bytes | None, given: bytes | None) -> list[str]:
+def changed_arguments(stored: bytes | None, requested: bytes | None) -> list[str]:
     """Return the names of the arguments that differ. There are none if the stored ones have been erased."""
-    if not stored or not given:
+    if not stored or not requested:
         return []
-    first = json.loads(to_comparable(stored))
-    second = json.loads(to_comparable(given))
-    names = sorted(first.keys() | second.keys())
-    return [name for name in names if json.dumps(first.get(name)) != json.dumps(second.get(name))]
+    stored_arguments = json.loads(to_comparable(stored))
+    requested_arguments = json.loads(to_comparable(requested))
+    names = sorted(stored_arguments.keys() | requested_arguments.keys())
+    return [
+        name
+        for name in names
+        if json.dumps(stored_arguments.get(name)) != json.dumps(requested_arguments.get(name))
+    ]
 
 
 class _NoKey:

@@ -88,20 +88,24 @@ def check_for_restore(
     identity = lineage.read_identity(db.conn, stored)
     sidecar = lineage.sidecar_of(db.conn)
     in_file = None if sidecar is None else lineage.read_sidecar(sidecar)
+    # A restore that was recorded after a sighting already accounts for it.
     witnesses = [
-        seen
-        for seen in (in_memory, in_file)
-        # A restore that was recorded after a sighting already accounts for it.
-        if seen and seen.installation == read_installation_id(db) and seen.at >= row.restored_at
+        witness
+        for witness in (in_memory, in_file)
+        if witness
+        and witness.installation == read_installation_id(db)
+        and witness.at >= row.restored_at
     ]
-    ahead_us = [seen.at for seen in witnesses if seen.marks > row.marks]
+    ahead_us = [witness.at for witness in witnesses if witness.marks > row.marks]
     loss = None
     if is_detecting:
         loss = _find_loss(db.conn, stored, identity, now_us, is_behind=bool(ahead_us))
         if loss is None and sidecar and in_file is None and row.marks and not row.is_paused:
             loss = _find_copy(db.conn, sidecar)
     if loss is not None and _has_work(db.conn, until_us=max(ahead_us, default=None)):
-        seen_us = [s.at for s in witnesses if s is in_memory or s.marks > row.marks]
+        seen_us = [
+            witness.at for witness in witnesses if witness is in_memory or witness.marks > row.marks
+        ]
         _record_restore(db, row, loss, now_us, max(seen_us, default=None))
     else:
         loss = None
@@ -109,7 +113,7 @@ def check_for_restore(
     if identity != stored:
         values["identity"] = msgspec.json.encode(identity).decode()
     # The counter never goes back, so that a later backup of the lost history is behind it too.
-    marks = max([row.marks, *(seen.marks for seen in witnesses)])
+    marks = max([row.marks, *(witness.marks for witness in witnesses)])
     if is_marking:
         values |= {"marks": marks + 1, "marked_at": now_us}
     elif marks != row.marks:
@@ -120,7 +124,7 @@ def check_for_restore(
     sighting = Sighting(
         installation=read_installation_id(db),
         at=now_us,
-        marks=marks + is_marking,
+        marks=marks + 1 if is_marking else marks,
         server=identity.server,
         restores=latest.restores,
         is_paused=latest.is_paused,
@@ -135,31 +139,32 @@ def check_for_restore(
 def check_at_startup(db: AppConnection, *, is_detecting: bool) -> None:
     """Look for a restore before this process enqueues anything."""
     environment_flag("LANDED_LOSSLESS_FAILOVER")  # an invalid value must fail now
-    checked = check_for_restore(db, is_detecting=is_detecting)
-    if checked.is_new_restore:
+    result = check_for_restore(db, is_detecting=is_detecting)
+    if result.is_new_restore:
         return
-    lineage.remember_sighting(db.context, msgspec.structs.replace(checked.sighting, sidecar=None))
-    if checked.sighting.is_paused:
+    lineage.remember_sighting(db.context, msgspec.structs.replace(result.sighting, sidecar=None))
+    if result.sighting.is_paused:
         _LOG.error("The database was restored from a backup. %s", _FIX)
 
 
 def _find_loss(
     conn: Connection,
     stored: DatabaseIdentity,
-    found: DatabaseIdentity,
+    current: DatabaseIdentity,
     now_us: int,
     *,
     is_behind: bool,
 ) -> _Loss | None:
     def differs(name: str) -> bool:
-        values = getattr(stored, name), getattr(found, name)
-        return None not in values and values[0] != values[1]
+        stored_value = getattr(stored, name)
+        current_value = getattr(current, name)
+        return None not in (stored_value, current_value) and stored_value != current_value
 
     if differs("cluster"):
         return _Loss("The database is in another PostgreSQL cluster")
     if differs("objects"):
         return _Loss("The tables were recreated, as by pg_restore")
-    if differs("timeline") or (differs("server") and None in (stored.timeline, found.timeline)):
+    if differs("timeline") or (differs("server") and None in (stored.timeline, current.timeline)):
         streamed_us = lineage.read_last_streamed_us(conn)
         if streamed_us is not None and now_us - streamed_us <= FAILOVER_US:
             if environment_flag("LANDED_LOSSLESS_FAILOVER") and not is_behind:
@@ -167,7 +172,9 @@ def _find_loss(
             return _Loss("A standby was promoted", streamed_us)
         if streamed_us is not None or differs("timeline"):
             return _Loss("PostgreSQL is on a new timeline, as after a point-in-time recovery")
-    return _Loss("The database is older than it was at an earlier check") if is_behind else None
+    if is_behind:
+        return _Loss("The database is older than it was at an earlier check")
+    return None
 
 
 def _find_copy(conn: Connection, sidecar: str) -> _Loss | None:
@@ -188,7 +195,10 @@ def _has_work(conn: Connection, *, until_us: int | None) -> bool:
         *(table.c.created_at for table in (effects, tasks, finished_tasks)),
         receipts.c.received_at,
     )
-    rows = [exists().where(at.is_not(None) if until_us is None else at <= until_us) for at in times]
+    rows = [
+        exists().where(stored_at.is_not(None) if until_us is None else stored_at <= until_us)
+        for stored_at in times
+    ]
     return bool(conn.scalar(select(or_(exists().select_from(markers), *rows))))
 
 
@@ -236,12 +246,10 @@ def report_lost_events(db: AppConnection, restore: Restore) -> None:
     is_external = topic.startswith("event/"), ~topic.startswith("event/aggregates/")
     if not db.conn.scalar(select(exists().where(*is_external))):
         return
-    since, until = (
-        datetime.fromtimestamp(second, UTC).isoformat()
-        for second in (restore.lost_from // 1_000_000, restore.at // 1_000_000 + 1)
-    )
+    since = datetime.fromtimestamp(restore.lost_from // 1_000_000, UTC).isoformat()
+    until = datetime.fromtimestamp(restore.at // 1_000_000 + 1, UTC).isoformat()
     text = f"Events that arrived between {since} and {until} may be lost"
-    if positions := _last_positions(db.conn, restore):
+    if positions := _read_last_positions(db.conn, restore):
         text += f". The last stored positions are {', '.join(positions)}"
     subject = _subject_of(restore)
     incident = incidents.NewIncident(
@@ -253,26 +261,26 @@ def report_lost_events(db: AppConnection, restore: Restore) -> None:
         cause=incidents.cause_digest(LOST_EVENTS, subject),
     )
     if not incidents.open_incident(db, incident):  # an operator has corrected the interval
-        is_it = incidents.IS_OPEN, incident_rows.c.subject_id == subject
-        db.conn.execute(update(incident_rows).where(*is_it).values(description=text))
+        conditions = incidents.IS_OPEN, incident_rows.c.subject_id == subject
+        db.conn.execute(update(incident_rows).where(*conditions).values(description=text))
 
 
 def _subject_of(restore: Restore) -> str:
     return f"{SUBJECT}/{restore.epoch[:8]}"
 
 
-def _last_positions(conn: Connection, restore: Restore) -> list[str]:
+def _read_last_positions(conn: Connection, restore: Restore) -> list[str]:
     """Return the newest broker position before the loss, for each recently active partition."""
     # A UUIDv7 starts with its time in milliseconds.
     is_older = receipts.c.receipt_id < UUID(int=(restore.lost_from // 1000 + 1) << 80)
     query = select(*receipts.c["source", "transport_ref"]).where(is_older)
-    found: dict[tuple[str, str], str] = {}
-    for source, position in conn.execute(
-        query.order_by(receipts.c.receipt_id.desc()).limit(_POSITIONS_READ)
-    ):
+    positions: dict[tuple[str, str], str] = {}
+    newest_first = query.order_by(receipts.c.receipt_id.desc()).limit(_POSITIONS_READ)
+    for source, position in conn.execute(newest_first):
         if position and "@" in position:
-            found.setdefault((source, position.rpartition("@")[0]), f"{source}: {position}")
-    return sorted(found.values())
+            partition = position.rpartition("@")[0]
+            positions.setdefault((source, partition), f"{source}: {position}")
+    return sorted(positions.values())
 
 
 class Recovery(NamedTuple):
@@ -285,12 +293,14 @@ class Recovery(NamedTuple):
 
 def read_recoveries(conn: Connection) -> list[Recovery]:
     """Return the recovery of each restore, unless retention has deleted its incident."""
-    found = []
+    recoveries = []
     for restore in lineage.read_restores(conn):
-        is_its = incident_rows.c.subject_id == _subject_of(restore)
-        ends = conn.scalars(select(incident_rows.c.closed_at).where(is_its)).all()
-        found += [Recovery(restore.lost_from, end) for end in (*ends, *[None] * restore.is_pending)]
-    return found
+        is_of_restore = incident_rows.c.subject_id == _subject_of(restore)
+        ends = conn.scalars(select(incident_rows.c.closed_at).where(is_of_restore)).all()
+        recoveries += [Recovery(restore.lost_from, ended_at) for ended_at in ends]
+        if restore.is_pending:
+            recoveries.append(Recovery(restore.lost_from, None))
+    return recoveries
 
 
 def new_restore(*, lost_from: int, copied_until: int, now_us: int) -> Restore:
@@ -319,7 +329,7 @@ def store_restores(db: AppConnection, restores: Sequence[Restore]) -> None:
 class RestoreWatcher(ConditionalLoop):
     """The worker loop that notices a restore or a failover, and advances the database's counter.
 
-    The statement that starts an attempt fails its condition until this loop has seen the change.
+    After such a change, the statement that starts an effect's attempt does nothing until this loop has run.
     """
 
     name = "restores"
@@ -338,15 +348,15 @@ class RestoreWatcher(ConditionalLoop):
 
             return bindparam(name, callable_=value, type_=lineage.SEEN_TYPES[name])
 
-        seen = {name: parameter(name) for name in lineage.SEEN_TYPES}
-        return lineage.has_changed(seen, on_postgres=parts.is_postgres, or_paused=False)
+        parameters = {name: parameter(name) for name in lineage.SEEN_TYPES}
+        return lineage.has_changed(parameters, on_postgres=parts.is_postgres, or_paused=False)
 
     async def run_once(self) -> int:
         """Check the database. Return 1 if its history of restores has changed, and otherwise 0."""
         context = self._database.context
-        before = lineage.last_sighting(context)
-        checked = await self._database.transact(
+        previous = lineage.last_sighting(context)
+        result = await self._database.transact(
             lambda db: check_for_restore(db, is_detecting=self._is_detecting, is_marking=True)
         )
-        lineage.remember_sighting(context, checked.sighting)
-        return int(checked.sighting.restores != before.restores)
+        lineage.remember_sighting(context, result.sighting)
+        return int(result.sighting.restores != previous.restores)

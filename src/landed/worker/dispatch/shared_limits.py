@@ -67,7 +67,9 @@ class _Usage(Generic[T]):
                 now_us, old = row
                 items, result = decide(db, now_us, self._decoder.decode(old or "[]"))
                 new = msgspec.json.encode(items).decode()
-                if new == old or self._swap.execute(db, queue=scope, old=old, new=new).first():
+                if new == old:
+                    return result
+                if self._swap.execute(db, queue=scope, old=old, new=new).first():
                     return result
 
         return await database.transact(work, is_atomic=False)
@@ -133,14 +135,14 @@ class ConcurrencyLimit:
         self._scope = scope
         self._slots = slots
         self._is_running = is_running
-        self._own: dict[Claim, _Holder] = {}
+        self._own_holders: dict[Claim, _Holder] = {}
         self._share = slots
         self._share_until_ms = 0.0
 
     def room(self) -> int:
         """Return how many more slots are worth claiming tasks for now."""
-        most = self._slots if self.wait_s() is None else self._share
-        return max(0, most - self._count_running())
+        slot_count = self._slots if self.wait_s() is None else self._share
+        return max(0, slot_count - self._count_running())
 
     def wait_s(self) -> float | None:
         """Return the seconds until it is worth asking for other workers' slots again, or ``None``."""
@@ -149,10 +151,12 @@ class ConcurrencyLimit:
 
     async def admit(self, claims: Sequence[Claim]) -> Sequence[Claim]:
         """Take a slot for as many of the claimed tasks as possible, and return those tasks."""
-        admitted = await self._enter(claims)
-        if len(admitted) < len(claims) and (running := self._count_running()) < self._slots:
-            self._share = running
-            self._share_until_ms = self._database.monotonic_ms() + _RECHECK_MS
+        admitted = await self._add_holders(claims)
+        if len(admitted) < len(claims):
+            running_count = self._count_running()
+            if running_count < self._slots:
+                self._share = running_count
+                self._share_until_ms = self._database.monotonic_ms() + _RECHECK_MS
         return admitted
 
     async def wait_for_slot(self, claim: Claim, *, wait_max_s: float) -> bool:
@@ -161,50 +165,80 @@ class ConcurrencyLimit:
         After ``False``, end the task's lease, which gives up its place.
         """
         for _ in range(int(wait_max_s / _POLL_S)):
-            if await self._enter([claim], is_queuing=True):
+            if await self._add_holders([claim], is_queuing=True):
                 return True
             await asyncio.sleep(_POLL_S)
         return False
 
     async def move(self, task_id: UUID, host: str) -> bool:
         """Exchange a running task's slot for one of ``host``. Return ``False`` if it has none free."""
-        running = (claim for claim in self._own if self._is_running(claim))
+        running = (claim for claim in self._own_holders if self._is_running(claim))
         claims = [claim for claim in running if claim.task_id == task_id]
         try:
-            return bool(await self._enter(claims, host=zlib.crc32(host.encode()) + 1))
+            return bool(await self._add_holders(claims, host=zlib.crc32(host.encode()) + 1))
         except StorageError:
             return False
 
     def _count_running(self) -> int:
-        own = self._own.items()
-        return len({one.slot for claim, one in own if not one.host and self._is_running(claim)})
+        running_slots = {
+            holder.slot
+            for claim, holder in self._own_holders.items()
+            if not holder.host and self._is_running(claim)
+        }
+        return len(running_slots)
 
-    async def _enter(
+    async def _add_holders(
         self, claims: Sequence[Claim], *, host: int = 0, is_queuing: bool = False
     ) -> Sequence[Claim]:
-        """Return the claims that are among the first holders of ``host``, after adding them."""
-        wanted = {claim: _Holder(claim.task_id, claim.token, host, claim.slot) for claim in claims}
+        """Add the claims to the holders of ``host``, and return those that have got a slot."""
+        candidates = {
+            claim: _Holder(claim.task_id, claim.token, host, claim.slot) for claim in claims
+        }
         # The runner knows about its own tasks, so only those of other workers need a query.
-        own = {holder.lease: self._is_running(claim) for claim, holder in self._own.items()}
+        own_leases = {
+            holder.lease: self._is_running(claim) for claim, holder in self._own_holders.items()
+        }
+
+        def has_ended_here(holder: _Holder) -> bool:
+            return not own_leases.get(holder.lease, True)
 
         def decide(db: AppConnection, _: int, stored: list[_Holder]) -> tuple[list[_Holder], Any]:
-            holders = [one for one in stored if own.get(one.lease, True)]
-            known = set(holders)
-            added = [one for one in wanted.values() if one not in known]
-            if len({one.slot for one in (*holders, *added)}) > self._slots:
-                leases = find_leases(db, [one.id for one in holders if one.lease not in own])
-                holders = [one for one in holders if one.lease in own or one.lease in leases]
-            waiting = [one for one in (*holders, *added) if one.host == host]
-            slots = set(list(dict.fromkeys(one.slot for one in waiting))[: self._slots])
-            first = {one for one in waiting if one.slot in slots}
-            added = [one for one in added if is_queuing or one in first]
-            moved = {one.id for one in added}
-            return [*(one for one in holders if one.id not in moved), *added], first
+            holders = [holder for holder in stored if not has_ended_here(holder)]
+            known_holders = set(holders)
+            new_holders = [holder for holder in candidates.values() if holder not in known_holders]
 
-        first = await _HOLDERS.change(self._database, self._scope, decide)
-        admitted = {claim: holder for claim, holder in wanted.items() if holder in first}
-        kept = {claim: holder for claim, holder in self._own.items() if own.get(holder.lease, True)}
-        self._own = kept | admitted
+            # If the slots do not suffice, drop the holders of other workers whose leases have ended.
+            needed_slots = {holder.slot for holder in (*holders, *new_holders)}
+            if len(needed_slots) > self._slots:
+                foreign_ids = [holder.id for holder in holders if holder.lease not in own_leases]
+                live_leases = find_leases(db, foreign_ids)
+                holders = [
+                    holder
+                    for holder in holders
+                    if holder.lease in own_leases or holder.lease in live_leases
+                ]
+
+            # The first holders in the host's line get its slots.
+            line = [holder for holder in (*holders, *new_holders) if holder.host == host]
+            slots_in_order = list(dict.fromkeys(holder.slot for holder in line))
+            granted_slots = set(slots_in_order[: self._slots])
+            with_slot = {holder for holder in line if holder.slot in granted_slots}
+            if not is_queuing:
+                new_holders = [holder for holder in new_holders if holder in with_slot]
+
+            # A new entry replaces the task's earlier one, which may be for another host.
+            new_ids = {holder.id for holder in new_holders}
+            unchanged = [holder for holder in holders if holder.id not in new_ids]
+            return [*unchanged, *new_holders], with_slot
+
+        with_slot = await _HOLDERS.change(self._database, self._scope, decide)
+        admitted = {claim: holder for claim, holder in candidates.items() if holder in with_slot}
+        still_running = {
+            claim: holder
+            for claim, holder in self._own_holders.items()
+            if not has_ended_here(holder)
+        }
+        self._own_holders = still_running | admitted
         return list(admitted)
 
 
@@ -231,24 +265,25 @@ class ConcurrencyLimits:
         rooms = {scope: limit.room() for scope, limit in self.by_scope.items()}
         limits = dict(request.limits)
         for name in names:
-            if found := [rooms[scope] for scope in self._scopes_of(name) if scope in rooms]:
-                limits[name] = min(
-                    request.limit_of(name), min(found) * request.batches.get(name, 1)
-                )
+            scope_rooms = [rooms[scope] for scope in self._scopes_of(name) if scope in rooms]
+            if scope_rooms:
+                task_room = min(scope_rooms) * request.batches.get(name, 1)
+                limits[name] = min(request.limit_of(name), task_room)
         return replace(
             request, limit=min(request.limit, rooms.get(queue, request.limit)), limits=limits
         )
 
     def wait_s(self) -> float | None:
         """Return the seconds until it is worth asking for other workers' slots again, or ``None``."""
-        return min(filter(None, (one.wait_s() for one in self.by_scope.values())), default=None)
+        return min(filter(None, (limit.wait_s() for limit in self.by_scope.values())), default=None)
 
     async def admit(self, claims: Sequence[Claim]) -> Sequence[Claim]:
         """Return the claimed tasks that have no limit, or have taken a slot of each of their limits."""
         for scope, limit in self.by_scope.items():
-            if limited := [one for one in claims if scope in self._scopes_of(one.function)]:
-                denied = {*limited} - {*await limit.admit(limited)}
-                claims = [one for one in claims if one not in denied]
+            if limited := [claim for claim in claims if scope in self._scopes_of(claim.function)]:
+                admitted = await limit.admit(limited)
+                denied_claims = set(limited) - set(admitted)
+                claims = [claim for claim in claims if claim not in denied_claims]
         return claims
 
     async def wait_for_slots(self, claim: Claim, *, wait_max_s: float) -> bool:
@@ -266,7 +301,10 @@ MARGIN_US: Final = 120_000
 """A call counts for this much longer than a second, because it reaches the API after it was permitted."""
 _WAIT_MAX_S: Final = 30.0
 _FRESH_MS: Final = 40
-"""A call that is later than this counts from its own time. The rest of the margin is for the network."""
+"""A call that is sent later than this after its permit counts from the time at which it is sent.
+
+The rest of ``MARGIN_US`` is for the network.
+"""
 
 
 class _Grant(msgspec.Struct, frozen=True, array_like=True):
@@ -313,7 +351,7 @@ class RateLimit:
         self._scope = scope
         self._calls = max(1, int(per_s))
         self._window_us = int(max(1, 1 / per_s) * _US) + MARGIN_US
-        self._seen: list[tuple[float, int]] = []
+        self._known_grants: list[tuple[float, int]] = []
         """The monotonic end and the calls of each grant, as of the last request."""
         self._late: list[tuple[UUID, float]] = []
         """The grant and the monotonic time of each late call that still counts from its permit."""
@@ -323,16 +361,21 @@ class RateLimit:
     def room(self) -> int:
         """Return how many calls could be permitted now, unless another worker was faster."""
         now_ms = self._database.monotonic_ms()
-        return max(0, self._calls - sum(calls for ms, calls in self._seen if ms > now_ms))
+        return max(
+            0,
+            self._calls - sum(calls for until_ms, calls in self._known_grants if until_ms > now_ms),
+        )
 
     def wait_s(self) -> float | None:
         """Return the seconds until ``room`` is positive, or ``None`` if it is now."""
-        wait_ms = _free_at(self._seen, self._calls - 1) - self._database.monotonic_ms()
+        wait_ms = _free_at(self._known_grants, self._calls - 1) - self._database.monotonic_ms()
         return wait_ms / 1000 if wait_ms > 0 else None
 
-    async def take(self, wanted: int) -> Permit:
-        """Return a permit for up to ``wanted`` calls, possibly none. Call ``confirm`` before making them."""
-        return await self._request(self._database.context.new_id(), wanted, is_queuing=False)
+    async def take(self, wanted_calls: int) -> Permit:
+        """Return a permit for up to ``wanted_calls`` calls, possibly none. Call ``confirm`` before making them."""
+        return await self._request_grant(
+            self._database.context.new_id(), wanted_calls, is_queuing=False
+        )
 
     async def wait_for_call(self, *, patience: int = 1) -> Permit:
         """Return a permit for one call as soon as the limit allows it, ahead of ``take``.
@@ -343,19 +386,20 @@ class RateLimit:
         Raises:
             NoPermitError: The permit would come after the deadline, or ``is_stopping`` was set.
         """
-        id = self._database.context.new_id()
+        grant_id = self._database.context.new_id()
         now_ms = self._database.monotonic_ms
         until_ms = now_ms() + patience * max(_WAIT_MAX_S, 2 * self._window_us / _US) * 1000
-        while (permit := await self._request(id, 1, is_queuing=True)).wait_s:
+        while True:
+            permit = await self._request_grant(grant_id, 1, is_queuing=True)
+            if not permit.wait_s:
+                return permit
             due_ms = now_ms() + permit.wait_s * 1000
             for waited_s in range(math.ceil(permit.wait_s)):
                 if self.is_stopping or due_ms > until_ms:
-                    await self._request(id, 0, is_queuing=False)
-                    raise NoPermitError(
-                        0 if self.is_stopping else max(1, (due_ms - until_ms) / 1000)
-                    )
+                    await self._request_grant(grant_id, 0, is_queuing=False)
+                    retry_s = 0 if self.is_stopping else max(1, (due_ms - until_ms) / 1000)
+                    raise NoPermitError(retry_s)
                 await asyncio.sleep(min(1, permit.wait_s - waited_s))
-        return permit
 
     async def confirm(self, permit: Permit, calls: int) -> int:
         """Return how many of ``calls`` may be made now, and give the rest of the permit back."""
@@ -363,7 +407,7 @@ class RateLimit:
         if calls == permit.calls and (is_fresh or not calls):
             return calls
         try:
-            renewed = await self._request(permit.id, calls, is_queuing=False)
+            renewed = await self._request_grant(permit.id, calls, is_queuing=False)
         except StorageError:
             return 0
         permit.at_ms = renewed.at_ms
@@ -392,7 +436,8 @@ class RateLimit:
 
     async def _extend_if_late(self, permit: Permit, written: asyncio.Event) -> None:
         await written.wait()
-        if (written_ms := self._database.monotonic_ms()) - permit.at_ms <= _FRESH_MS:
+        written_ms = self._database.monotonic_ms()
+        if written_ms - permit.at_ms <= _FRESH_MS:
             return
         self._late.append((permit.id, written_ms))
         async with self._extending:  # calls that are written meanwhile share the next statement
@@ -408,34 +453,42 @@ class RateLimit:
         """Move late calls from their grants to new ones that end later."""
         now_ms = self._database.monotonic_ms()
         grants = []
-        for one in stored:
-            times = [ms for id, ms in late if id == one.id][: one.calls]
-            grants.append(msgspec.structs.replace(one, calls=one.calls - len(times)))
+        for grant in stored:
+            times = [written_ms for grant_id, written_ms in late if grant_id == grant.id][
+                : grant.calls
+            ]
+            grants.append(msgspec.structs.replace(grant, calls=grant.calls - len(times)))
             if times:
                 until_us = now_us + self._window_us - int((now_ms - times[-1] + _FRESH_MS) * 1000)
-                grants.append(_Grant(UUID(int=0), len(times), max(one.until_us, until_us)))
-        return [one for one in grants if one.calls], None
+                grants.append(_Grant(UUID(int=0), len(times), max(grant.until_us, until_us)))
+        return [grant for grant in grants if grant.calls], None
 
-    async def _request(self, id: UUID, wanted: int, *, is_queuing: bool) -> Permit:
+    async def _request_grant(
+        self, grant_id: UUID, wanted_calls: int, *, is_queuing: bool
+    ) -> Permit:
         """Add a grant, or renew it in its place."""
 
         def decide(_: AppConnection, now_us: int, stored: list[_Grant]) -> tuple[list[_Grant], Any]:
             at_ms = self._database.monotonic_ms()
-            grants = [one for one in stored if one.until_us > now_us]
-            place = next((n for n, one in enumerate(grants) if one.id == id), len(grants))
-            ahead = [(one.until_us, one.calls) for one in grants[:place]]
-            calls = max(0, min(wanted, self._calls - sum(calls for _, calls in ahead)))
+            grants = [grant for grant in stored if grant.until_us > now_us]
+            place = next(
+                (index for index, grant in enumerate(grants) if grant.id == grant_id), len(grants)
+            )
+            ahead = [(grant.until_us, grant.calls) for grant in grants[:place]]
+            calls = max(0, min(wanted_calls, self._calls - sum(calls for _, calls in ahead)))
             wait_us = 0
             if is_queuing and not calls:
-                calls = wanted
-                wait_us = int(_free_at(ahead, self._calls - wanted)) - now_us
-            grant = _Grant(id, calls, now_us + wait_us + self._window_us)
-            grants[place : place + 1] = [grant] if calls else []
-            seen = [(at_ms + (one.until_us - now_us) / 1000, one.calls) for one in grants]
-            return grants, (Permit(id, calls, at_ms, wait_us / _US), seen)
+                calls = wanted_calls
+                wait_us = int(_free_at(ahead, self._calls - wanted_calls)) - now_us
+            own_grant = _Grant(grant_id, calls, now_us + wait_us + self._window_us)
+            grants[place : place + 1] = [own_grant] if calls else []
+            known_grants = [
+                (at_ms + (grant.until_us - now_us) / 1000, grant.calls) for grant in grants
+            ]
+            return grants, (Permit(grant_id, calls, at_ms, wait_us / _US), known_grants)
 
         permit: Permit
-        permit, self._seen = await _GRANTS.change(self._database, self._scope, decide)
+        permit, self._known_grants = await _GRANTS.change(self._database, self._scope, decide)
         return permit
 
 

@@ -34,7 +34,7 @@ class TenantTurns:
 
     def __init__(self, queue: str) -> None:
         self._queue = queue
-        self._last: dict[str, str] = {}
+        self._last_tenant: dict[str, str] = {}
         """For each function with a backlog, the tenant whose turn was last. It is empty before the first."""
         self._oldest_first: set[str] = set()
         """The functions whose last claim was for tasks without a tenant."""
@@ -42,42 +42,44 @@ class TenantTurns:
     async def plan(self, database: Database, request: ClaimRequest) -> ClaimRequest:
         """Return the request with the tenants whose turn it is."""
         tenants = {}
-        for function, last in self._last.items():
-            if limit := request.limit_of(function):
-                size = request.batches.get(function, 1)  # a turn is one task, or up to one batch
-                probed = await database.read(partial(self._probe, function, last, size))
-                if probed and probed[0].is_oldest_unowned and function not in self._oldest_first:
-                    self._oldest_first.add(function)
-                    continue
-                self._oldest_first.discard(function)
-                due = {tenant: count for tenant, count, _ in probed if count}
-                fitting = max(1, sum(total <= limit for total in accumulate(due.values())))
-                tenants[function] = list(due)[:fitting]
-                self._last[function] = probed[-1][0] if len(probed) == _PROBES else ""
-                if len(due) > fitting:
-                    self._last[function] = tenants[function][-1]
+        for function, last_tenant in self._last_tenant.items():
+            limit = request.limit_of(function)
+            if not limit:
+                continue
+            size = request.batches.get(function, 1)  # a turn is one task, or up to one batch
+            rows = await database.read(partial(self._probe, function, last_tenant, size))
+            if rows and rows[0].is_oldest_unowned and function not in self._oldest_first:
+                self._oldest_first.add(function)
+                continue
+            self._oldest_first.discard(function)
+            due_counts = {tenant: count for tenant, count, _ in rows if count}
+            fitting_count = max(1, sum(total <= limit for total in accumulate(due_counts.values())))
+            tenants[function] = list(due_counts)[:fitting_count]
+            if len(due_counts) > fitting_count:
+                self._last_tenant[function] = tenants[function][-1]
+            elif len(rows) == _PROBES:  # more tenants may follow
+                self._last_tenant[function] = rows[-1].tenant
+            else:
+                self._last_tenant[function] = ""
         return replace(request, tenants=tenants) if tenants else request
 
     def record(self, request: ClaimRequest, claims: Sequence[Claim]) -> Sequence[Claim]:
         """Note which functions have a backlog, and return the claims with their tenants in alternation."""
-        if not self._last and all(claim.row.tenant is None for claim in claims):
+        if not self._last_tenant and all(claim.row.tenant is None for claim in claims):
             return claims
         counts = Counter(claim.function for claim in claims if claim.row.tenant is not None)
         is_full = len(claims) >= request.limit
         for function in counts.keys() | request.tenants.keys():
             if not is_full and counts[function] < request.limit_of(function):
-                self._last.pop(function, None)
+                self._last_tenant.pop(function, None)
                 continue
-            self._last.setdefault(function, "")
+            self._last_tenant.setdefault(function, "")
             # Other functions may have taken the places of the last tenants, who are then next.
             planned = request.tenants.get(function, ())
             served = {claim.row.tenant for claim in claims if claim.function == function}
-            if (
-                planned
-                and planned[-1] not in served
-                and (had := [t for t in planned if t in served])
-            ):
-                self._last[function] = had[-1]
+            served_in_order = [tenant for tenant in planned if tenant in served]
+            if served_in_order and planned[-1] not in served:
+                self._last_tenant[function] = served_in_order[-1]
         places: Counter[tuple[str, str | None]] = Counter()
 
         def next_place(claim: Claim) -> int:
@@ -86,9 +88,11 @@ class TenantTurns:
 
         return sorted(claims, key=next_place)
 
-    def _probe(self, function: str, last: str, size: int, db: AppConnection) -> Sequence[Any]:
+    def _probe(
+        self, function: str, last_tenant: str, size: int, db: AppConnection
+    ) -> Sequence[Any]:
         return _TENANTS.execute(
-            db, queue=self._queue, function=function, last=last, size=size
+            db, queue=self._queue, function=function, last=last_tenant, size=size
         ).all()
 
 
@@ -97,38 +101,42 @@ def _build_tenants(parts: StatementParts) -> Select[*tuple[Any, ...]]:
 
     Each takes two index probes. Each row also says whether the oldest due task has no tenant.
     """
-    one = literal_column("1", NUMBER)
+    literal_one = literal_column("1", NUMBER)
     row = tasks.alias("next")
 
-    def after(tenant: Any) -> Any:
+    def next_tenant(tenant: Any) -> Any:
         is_next = (
             row.c.queue == parts["queue"],
             row.c.function == parts["function"],
             row.c.tenant > tenant,
         )
         return (
-            select(row.c.tenant).where(*is_next).order_by(row.c.tenant).limit(one).scalar_subquery()
+            select(row.c.tenant)
+            .where(*is_next)
+            .order_by(row.c.tenant)
+            .limit(literal_one)
+            .scalar_subquery()
         )
 
-    found = select(after(parts["last"]).label("tenant"), one.label("place")).cte(
+    visited = select(next_tenant(parts["last"]).label("tenant"), literal_one.label("place")).cte(
         "found", recursive=True
     )
-    found = found.union_all(
-        select(after(found.c.tenant), found.c.place + one).where(
-            found.c.tenant.is_not(None), found.c.place < literal_column(str(_PROBES))
+    visited = visited.union_all(
+        select(next_tenant(visited.c.tenant), visited.c.place + literal_one).where(
+            visited.c.tenant.is_not(None), visited.c.place < literal_column(str(_PROBES))
         )
     )
-    due = select_due(parts, found.c.tenant).with_only_columns(tasks.c.task_id)
-    due = due.limit(parts["size"]).correlate(found)
+    due = select_due(parts, visited.c.tenant).with_only_columns(tasks.c.task_id)
+    due = due.limit(parts["size"]).correlate(visited)
     count = select(func.count()).select_from(due.subquery()).scalar_subquery()
     oldest = select(tasks.c.tenant.is_(None)).where(
         tasks.c.queue == parts["queue"],
         tasks.c.function == parts["function"],
         is_due(select(parts.now).scalar_subquery()),
     )
-    is_unowned = oldest.order_by(tasks.c.ready_at).limit(one).scalar_subquery()
-    tenants = select(found.c.tenant, count, is_unowned.label("is_oldest_unowned"))
-    return tenants.where(found.c.tenant.is_not(None)).order_by(found.c.place)
+    is_unowned = oldest.order_by(tasks.c.ready_at).limit(literal_one).scalar_subquery()
+    tenants = select(visited.c.tenant, count, is_unowned.label("is_oldest_unowned"))
+    return tenants.where(visited.c.tenant.is_not(None)).order_by(visited.c.place)
 
 
 _TENANTS: Final = Prepared(_build_tenants, queue=TEXT, function=TEXT, last=TEXT, size=NUMBER)

@@ -54,7 +54,7 @@ RETAINED_S: Final = {MINUTE_S: 2 * 86_400, HOUR_S: 35 * 86_400}
 ALL_FUNCTIONS: Final = ""
 
 FLUSH_S: Final = 5.0
-"""The longest time that a count stays in memory, and so the counts that a killed process loses."""
+"""The longest time that a count stays in memory. A killed process loses the counts of that period."""
 _CLOSE_S: Final = 2.0
 _LOCK_WAIT_S: Final = 1.0
 _PRUNE_EVERY_MINUTES: Final = 10
@@ -162,13 +162,13 @@ class ProcessCounters:
         minute = max(key.minute for key in counts)
         must_prune = minute >= self._pruned_minute + _PRUNE_EVERY_MINUTES
 
-        def work(db: AppConnection) -> None:
+        def store_counts(db: AppConnection) -> None:
             write(db.conn, counts)
             if must_prune:
                 prune(db.conn, now_us=minute * MINUTE_S * _US)
 
         try:
-            self._get_database().transact_sync(work, lock_wait_s=_LOCK_WAIT_S)
+            self._get_database().transact_sync(store_counts, lock_wait_s=_LOCK_WAIT_S)
         except Exception as e:  # noqa: BLE001  # metrics must not break the application
             if may_retry and not self._is_failing:
                 _LOG.warning("Landed's metrics could not be stored: %s", e)
@@ -203,8 +203,8 @@ on_fork(discard_all)
 
 
 def _accumulate(counts: dict[K, tuple[int, int]], key: K, count: int, duration_us: int) -> None:
-    before = counts.get(key, (0, 0))
-    counts[key] = (before[0] + count, before[1] + duration_us)
+    previous_count, previous_us = counts.get(key, (0, 0))
+    counts[key] = (previous_count + count, previous_us + duration_us)
 
 
 def write(conn: Connection, counts: Counts) -> None:
@@ -212,7 +212,9 @@ def write(conn: Connection, counts: Counts) -> None:
     merged: dict[tuple[int, str, int, str, str, int], tuple[int, int]] = {}
     for (kind, function, outcome, bucket_ms, minute), values in counts.items():
         _accumulate(merged, (TOTAL, function, 0, kind, outcome, bucket_ms), *values)
-        for period_s in RETAINED_S if minute else ():
+        if not minute:
+            continue
+        for period_s in RETAINED_S:
             start_us = minute * MINUTE_S // period_s * period_s * _US
             for name in (function, ALL_FUNCTIONS):
                 _accumulate(merged, (period_s, name, start_us, kind, outcome, UNTIMED), *values)
@@ -231,5 +233,7 @@ def prune(conn: Connection, *, now_us: int) -> None:
         # This cleanup runs every ten minutes while rows are added, so it keeps up with them.
         is_expired = stats.c.period_s == period_s, stats.c.start_at < now_us - retained_s * _US
         oldest = select(stats.c.start_at).where(*is_expired).distinct().order_by(stats.c.start_at)
-        last = select(func.max(oldest.limit(60).subquery().c.start_at)).scalar_subquery()
-        conn.execute(delete(stats).where(stats.c.period_s == period_s, stats.c.start_at <= last))
+        last_start = select(func.max(oldest.limit(60).subquery().c.start_at)).scalar_subquery()
+        conn.execute(
+            delete(stats).where(stats.c.period_s == period_s, stats.c.start_at <= last_start)
+        )

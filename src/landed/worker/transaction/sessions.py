@@ -67,11 +67,11 @@ _PROJECTION: Final[ContextVar[str | None]] = ContextVar("landed_projection", def
 @contextmanager
 def running_projection(name: str) -> Iterator[None]:
     """Make ``check_outside_projection`` raise in the block, also in ``on_commit`` and other sessions."""
-    before = _PROJECTION.set(name)
+    token = _PROJECTION.set(name)
     try:
         yield
     finally:
-        _PROJECTION.reset(before)
+        _PROJECTION.reset(token)
 
 
 def check_outside_projection(action: str) -> None:
@@ -89,11 +89,11 @@ _IS_DRY_RUN: Final = ContextVar("landed_dry_run", default=False)
 @contextmanager
 def running_dry() -> Iterator[None]:
     """Make ``check_may_commit`` raise in the block."""
-    before = _IS_DRY_RUN.set(True)
+    token = _IS_DRY_RUN.set(True)
     try:
         yield
     finally:
-        _IS_DRY_RUN.reset(before)
+        _IS_DRY_RUN.reset(token)
 
 
 def check_may_commit(action: str) -> None:
@@ -123,7 +123,10 @@ class Cause(Struct, frozen=True, kw_only=True):
     """The name and key of each job or effect that this run has cancelled."""
 
     def digest_as_repeat(self, function: str, key: str) -> str | None:
-        """Return ``digest`` if a call of ``later`` may only be repeating one of an earlier run."""
+        """Return this cause's digest, or ``None`` if this run has cancelled the key.
+
+        The digest shows whether a call of ``later`` only repeats a call of an earlier run.
+        """
         return None if (function, key) in self.cancelled else self.digest
 
     @property
@@ -151,11 +154,11 @@ _RUNNING: Final = ContextVar("landed_running", default=_RunningWork())  # noqa: 
 
 @contextmanager
 def _set_running(running: _RunningWork) -> Iterator[None]:
-    before = _RUNNING.set(running)
+    token = _RUNNING.set(running)
     try:
         yield
     finally:
-        _RUNNING.reset(before)
+        _RUNNING.reset(token)
 
 
 def running_task(cause: Cause) -> AbstractContextManager[None]:
@@ -172,14 +175,15 @@ def running_item(cause: Cause, event: ReceivedEvent[Any] | None) -> AbstractCont
 
 
 def with_item_cause(work: Callable[[Tx], R]) -> Callable[[Tx], R]:
-    """Return ``work`` with the cause that a batch function has stated now, since it may run later.
+    """Return ``work`` bound to the batch item that is the current cause, because it may run later.
 
     Raises:
         MisuseError: A batch function is running, and has not stated a cause.
     """
     running = _RUNNING.get()
+    cause = running.task
     # A commit's listeners cannot state a cause, and after the commit an error would lose their work.
-    if (cause := running.task) is not None and cause.kind == BATCH and is_in_managed_transaction():
+    if cause is not None and cause.kind == BATCH and is_in_managed_transaction():
         raise MisuseError(
             f"{cause.id} handles a batch, so Landed cannot tell which item this call belongs to. Write "
             "`with batch.cause(item):` around it, where `batch` is the function's parameter. With "
@@ -188,13 +192,13 @@ def with_item_cause(work: Callable[[Tx], R]) -> Callable[[Tx], R]:
     if cause is None or not running.is_item:
         return work
 
-    def caused(tx: Tx) -> R:
+    def work_with_cause(tx: Tx) -> R:
         tx = copy.copy(tx)
         tx.cause = cause
         tx.event = running.event
         return work(tx)
 
-    return caused
+    return work_with_cause
 
 
 def reject_iterator(call: str, items: object) -> None:
@@ -213,7 +217,7 @@ def reject_iterator(call: str, items: object) -> None:
 
 def running_non_atomic(cause: Cause) -> AbstractContextManager[None]:
     """Make a task with ``atomic=False`` the cause of the work that the block enqueues."""
-    # No derived ids. A retry may skip what it has committed, so its first call can be another one.
+    # It gets no derived ids. A retry may skip work that it has committed, which shifts its calls' positions.
     return _set_running(_RunningWork(cause.since_us, replace(cause, ids=None), is_repeatable=True))
 
 
@@ -223,18 +227,19 @@ def running_effect(since_us: int | None) -> AbstractContextManager[None]:
 
 
 def is_repeatable() -> bool:
-    """Return whether the caller's function may run again after what it enqueues has committed."""
+    """Return whether the running function may run again after the work that it enqueues has committed."""
     # Within such a function, an open transaction is that of landed.run, whose key commits once.
     return _RUNNING.get().is_repeatable and not is_in_managed_transaction()
 
 
 def local_cause(kind: str, id: UUID) -> Cause:
     """Return the cause of work that is enqueued in a transaction of the application's own."""
-    since_us, task, is_repeated, *_ = _RUNNING.get()
+    running = _RUNNING.get()
+    task = running.task
     # A call of `now` keeps its own cause, which shows that a caller is waiting for the result.
-    if task is not None and (kind == "local" or is_repeated):
+    if task is not None and (kind == "local" or running.is_repeatable):
         return task
-    return Cause(kind=kind, id=str(id), since_us=since_us, ids=task.ids if task else None)
+    return Cause(kind=kind, id=str(id), since_us=running.since_us, ids=task.ids if task else None)
 
 
 class Tx:
@@ -278,12 +283,12 @@ class Tx:
             raise (as_retry(e) or e) from e.__cause__
 
     def find_lost_due_us(self, after_us: int) -> int | None:
-        """Return when a lost run of this work may have made a task due with this delay.
+        """Return when a run that a restore has lost may have scheduled a task with this delay.
 
-        Return ``None`` unless that time precedes a restore, so that the task may have run.
+        Return ``None`` unless that time precedes a restore. Only then may the task have run already.
         """
         due_us = self.cause.delayed_since_us(after_us)
-        if due_us is not None and any(due_us < one.at for one in read_restores(self.conn)):
+        if due_us is not None and any(due_us < restore.at for restore in read_restores(self.conn)):
             return due_us
         return None
 
@@ -326,28 +331,28 @@ class OuterTransaction:
             self._transaction.rollback()
 
 
-def session_factory(sessions: Any, kind: type | None) -> Any:
-    """Return a sessionmaker that creates instances of ``kind``, such as SQLModel's ``Session``.
+def session_factory(sessions: Any, session_class: type | None) -> Any:
+    """Return a sessionmaker that creates instances of ``session_class``, such as SQLModel's ``Session``.
 
     The result is a copy of ``sessions`` with another session class. ``sessions`` is returned
-    unchanged if it already creates such sessions, or if its class is incompatible with ``kind``.
+    unchanged if it already creates such sessions, or if its class is incompatible with ``session_class``.
     """
-    if kind is None or issubclass(sessions.class_, kind):
+    if session_class is None or issubclass(sessions.class_, session_class):
         return sessions
-    if isinstance(sessions, sessionmaker) and issubclass(kind, Session):
+    if isinstance(sessions, sessionmaker) and issubclass(session_class, Session):
         derived = copy.copy(sessions)
-        derived.class_ = _combined_class(cast("Any", sessions.class_), cast("Any", kind))
+        derived.class_ = _combine_classes(cast("Any", sessions.class_), cast("Any", session_class))
         return derived
-    if issubclass(kind, sessions.class_):
+    if issubclass(session_class, sessions.class_):
         derived = copy.copy(sessions)
-        derived.class_ = kind
+        derived.class_ = session_class
         return derived
     return sessions
 
 
 @functools.cache
-def _combined_class(own: Any, kind: Any) -> Any:
-    return type(kind.__name__, (own, kind), {})
+def _combine_classes(base: Any, session_class: Any) -> Any:
+    return type(session_class.__name__, (base, session_class), {})
 
 
 def call_in_session(
@@ -356,10 +361,10 @@ def call_in_session(
     """Call a function in a session that joins ``tx``, and commit that session unless it is a dry run."""
     conn = tx.conn
     finish = tx.finish
-    own = handler.own_bind()
+    own_bind = handler.own_bind()
     session.bind = conn
     session.join_transaction_mode = "rollback_only" if finish is None else "control_fully"
-    pin_connection(session, conn, own)
+    pin_connection(session, conn, own_bind)
     session.info[HANDLER_TX] = tx
     if not session.in_transaction():
         session.begin()
@@ -385,7 +390,7 @@ def call_in_session(
 
         # As the last listener, so that Landed's checks also cover what the application's listeners do.
         event.listen(session, "before_commit", before_commit)
-        session.info[_OWN_BIND] = own
+        session.info[_OWN_BIND] = own_bind
         try:
             session.commit()
         except (Exception, SystemExit) as e:
@@ -402,17 +407,18 @@ def _detach(session: Session) -> None:
     """Make a handler's committed session an ordinary one, before the application's listeners see it."""
     if _OWN_BIND in session.info and not session.in_nested_transaction():
         session.bind = session.info.pop(_OWN_BIND)
-        del session.info[HANDLER_TX], vars(session)["get_bind"]
+        del session.info[HANDLER_TX]
+        del vars(session)["get_bind"]
         session.info[COMMITTED] = True
 
 
-def _detaching(sessions: Any) -> Any:
+def _add_detach_listener(sessions: Any) -> Any:
     """Return a copy of a session factory, whose sessions call ``_detach`` first after a commit."""
     if isinstance(sessions, type):
-        return _detaching_class(sessions)
+        return _create_detaching_class(sessions)
     if isinstance(sessions, sessionmaker | async_sessionmaker):
         derived = copy.copy(sessions)
-        derived.class_ = _detaching_class(cast("Any", sessions.class_))
+        derived.class_ = _create_detaching_class(cast("Any", sessions.class_))
         return derived
 
     def create(*args: Any, **options: Any) -> Any:  # sync_session_class may be any callable
@@ -424,7 +430,7 @@ def _detaching(sessions: Any) -> Any:
 
 
 @functools.cache
-def _detaching_class(base: Any) -> Any:
+def _create_detaching_class(base: Any) -> Any:
     # A subclass, because the listeners of a class or a sessionmaker precede all of an instance's.
     derived: Any = type(base.__name__, (base,), {})
     if issubclass(base, Session):
@@ -433,7 +439,7 @@ def _detaching_class(base: Any) -> Any:
         return derived
 
     def initialize(self: Any, *args: Any, sync_session_class: Any = None, **options: Any) -> None:
-        create = _detaching(sync_session_class or base.sync_session_class)
+        create = _add_detach_listener(sync_session_class or base.sync_session_class)
         base.__init__(self, *args, sync_session_class=create, **options)
 
     derived.__init__ = initialize
@@ -442,7 +448,8 @@ def _detaching_class(base: Any) -> Any:
 
 def _format_fixes(handler: SessionHandler, tx: Tx) -> str:
     db = handler.function.session or "db.session"
-    connection = f"{'await ' * handler.function.is_async}{db}.connection()"
+    prefix = "await " if handler.function.is_async else ""
+    connection = f"{prefix}{db}.connection()"
     inner = f'sessions(bind={connection}, join_transaction_mode="create_savepoint")'
     fixes = (
         f"Landed commits when the function returns, so use {db}.flush() instead of {db}.commit(). "
@@ -454,24 +461,25 @@ def _format_fixes(handler: SessionHandler, tx: Tx) -> str:
     return f"{fixes} Or pass atomic=False, take no session and open your own, to run at least once."
 
 
-def pin_connection(session: Session, conn: Connection, own: Engine | Connection) -> None:
+def pin_connection(session: Session, conn: Connection, own_bind: Engine | Connection) -> None:
     """Make a session run its statements on ``conn``, even if its class overrides ``get_bind``.
 
-    ``own`` is the engine for the session's writes. The session may read from another engine. A write
-    to one raises ``ConfigurationError``.
+    ``own_bind`` is the engine for the session's writes. The session may read from another engine, but
+    a write to it raises ``ConfigurationError``.
     """
-    chosen = session.get_bind
-    engines = (conn.engine, own.engine)
+    original_get_bind = session.get_bind
+    engines = (conn.engine, own_bind.engine)
     # Applications expect an engine from get_bind(), as in `db.get_bind().name == "sqlite"`.
     vars(conn).update(name=conn.engine.name, driver=conn.engine.driver, url=conn.engine.url)
 
-    def get_bind(*given: Any, **named: Any) -> Engine | Connection:
-        if not (given or named):
+    def get_bind(*args: Any, **kwargs: Any) -> Engine | Connection:
+        if not (args or kwargs):
             return conn
-        if (bind := chosen(*given, **named)).engine in engines:
+        bind = original_get_bind(*args, **kwargs)
+        if bind.engine in engines:
             return conn
-        mapper = given[0] if given else named.get("mapper")
-        clause = named.get("clause")
+        mapper = args[0] if args else kwargs.get("mapper")
+        clause = kwargs.get("clause")
         is_dml = getattr(clause, "is_dml", False) or WRITES.match(getattr(clause, "text", ""))
         if is_dml or is_flushing(session):
             raise ConfigurationError(
@@ -479,7 +487,9 @@ def pin_connection(session: Session, conn: Connection, own: Engine | Connection)
                 "Make that write in an effect, or move its table to the first database."
             )
         # A replica cannot see what the function has written, because it has not been committed.
-        is_replica = mapper is not None and write_bind(session, mapper, chosen).engine in engines
+        is_replica = (
+            mapper is not None and write_bind(session, mapper, original_get_bind).engine in engines
+        )
         return conn if is_replica else bind
 
     vars(session)["get_bind"] = get_bind
@@ -496,17 +506,17 @@ def in_managed_transaction() -> Iterator[None]:
 
     ``is_in_managed_transaction()`` returns ``True`` there.
     """
-    before = _OPEN.set(True)
+    token = _OPEN.set(True)
     try:
         yield
     finally:
-        _OPEN.reset(before)
+        _OPEN.reset(token)
 
 
 def attached_tx(session: Session) -> Tx | None:
     """Return the ``Tx`` of a handler's session, whose cause its jobs and effects get, or else ``None``."""
-    found = session.info.get(HANDLER_TX)
-    return found if isinstance(found, Tx) else None
+    tx = session.info.get(HANDLER_TX)
+    return tx if isinstance(tx, Tx) else None
 
 
 @dataclass(frozen=True)
@@ -563,7 +573,7 @@ def wrap_in_transaction(
     Raises:
         ConfigurationError: The function is async and the sessions are not, or the reverse.
     """
-    sessions = _detaching(session_factory(sessions, function.session_class))
+    sessions = _add_detach_listener(session_factory(sessions, function.session_class))
     if isinstance(sessions, async_sessionmaker):
         if not function.is_async:
             raise _mismatch_error(function, "an async", "async def")
@@ -573,28 +583,24 @@ def wrap_in_transaction(
     return SyncHandler(call, function, sessions, tenants)
 
 
-async def await_result(returned: object) -> object:
+async def await_result(result: object) -> object:
     """Await what an ``async def`` has returned, including ``return helper(db)`` without ``await``."""
-    while inspect.isawaitable(returned):
-        returned = await returned
-    check_finished(returned)
-    return returned
+    while inspect.isawaitable(result):
+        result = await result
+    check_finished(result)
+    return result
 
 
-def check_finished(returned: object) -> None:
+def check_finished(result: object) -> None:
     """Raise ``TypeError`` if a handler returned an awaitable or a generator.
 
     Its code has not run in that case, so the task must not be marked as done.
     """
-    if inspect.iscoroutine(returned):
-        returned.close()
-    if (
-        inspect.isawaitable(returned)
-        or inspect.isgenerator(returned)
-        or inspect.isasyncgen(returned)
-    ):
+    if inspect.iscoroutine(result):
+        result.close()
+    if inspect.isawaitable(result) or inspect.isgenerator(result) or inspect.isasyncgen(result):
         raise TypeError(
-            f"The function returned an unfinished {type(returned).__name__}, so its work was not done. "
+            f"The function returned an unfinished {type(result).__name__}, so its work was not done. "
             "Remove `yield`. With a synchronous session, write the function and its helpers with `def`."
         )
 

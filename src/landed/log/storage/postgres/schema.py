@@ -186,23 +186,37 @@ _MALFORMED: Final = (struct.error, TypeError, ValueError, OverflowError, Attribu
 """Exceptions raised when a corrupt column has the wrong type or size."""
 
 ENTRY_COLUMNS: Final = (
-    *("position", "number", "kind", "flags", "generation", "version", "event_seq", "event_count"),
-    *("server_ms", "min_seq", "max_seq", "size", "row_check", "client", "user_id", "body"),
+    "position",
+    "number",
+    "kind",
+    "flags",
+    "generation",
+    "version",
+    "event_seq",
+    "event_count",
+    "server_ms",
+    "min_seq",
+    "max_seq",
+    "size",
+    "row_check",
+    "client",
+    "user_id",
+    "body",
 )
 SEQUENCE_COLUMNS: Final = ("number", "client", "highest_seq", "row_check")
 HEAD_COLUMNS: Final = (
-    *(
-        "key",
-        "number",
-        "lifecycle",
-        "flags",
-        "generation",
-        "version",
-        "event_seq",
-        "first_version",
-        "last_ms",
-    ),
-    *("row_check", "last_client", "last_user"),
+    "key",
+    "number",
+    "lifecycle",
+    "flags",
+    "generation",
+    "version",
+    "event_seq",
+    "first_version",
+    "last_ms",
+    "row_check",
+    "last_client",
+    "last_user",
 )
 HEAD_WIDTH: Final = len(HEAD_COLUMNS)
 
@@ -240,7 +254,8 @@ def encode_entries(group: Sequence[Staged], numbers: dict[bytes, int]) -> list[b
         client = head.last_client.bytes
         user = None if head.last_user is None else head.last_user.bytes
         body: bytes | None = None
-        low = high = -HALF
+        low = -HALF
+        high = -HALF
         count = 0
         version = head.version
         if batch is not None:
@@ -325,7 +340,9 @@ def decode_head(row: Sequence[Any]) -> PostgresHeadRow:
         client = row[10].bytes
         user = None if row[11] is None else row[11].bytes
         if _head_check(row[0], row[1:9], client, user) != row[9]:
-            raise StorageDamagedError(_damaged(f"the version record of aggregate number {row[1]}"))
+            raise StorageDamagedError(
+                _describe_damage(f"the version record of aggregate number {row[1]}")
+            )
         head = Head(
             Lifecycle(row[2]),
             row[4],
@@ -341,7 +358,7 @@ def decode_head(row: Sequence[Any]) -> PostgresHeadRow:
         return PostgresHeadRow(row[1], AggregateKey.from_packed(bytes(row[0])), head)
     except _MALFORMED:
         raise StorageDamagedError(
-            _damaged(f"the version record of aggregate number {row[1]}")
+            _describe_damage(f"the version record of aggregate number {row[1]}")
         ) from None
 
 
@@ -353,7 +370,7 @@ def decode_sequence(number: int, client: UUID, column: int, row_check: int) -> i
     """
     if _sequence_check(number, client.bytes, column) != row_check:
         raise StorageDamagedError(
-            _damaged(f"a client's sequence number for aggregate number {number}")
+            _describe_damage(f"a client's sequence number for aggregate number {number}")
         )
     return column + HALF
 
@@ -369,7 +386,7 @@ def decode_entry(row: Sequence[Any]) -> EntryRow:
         user = None if row[14] is None else row[14].bytes
         body = row[15]
         if entry_check(row[:12], client, user, body) != row[12]:
-            raise StorageDamagedError(_damaged(f"the entry at position {row[0]}"))
+            raise StorageDamagedError(_describe_damage(f"the entry at position {row[0]}"))
         kind = FeedKind(row[2])
         batch = None
         if kind is FeedKind.WRITTEN:
@@ -382,13 +399,13 @@ def decode_entry(row: Sequence[Any]) -> EntryRow:
             )
         return EntryRow(row[0], kind, row[5], row[11], batch)
     except _MALFORMED:
-        raise StorageDamagedError(_damaged(f"the entry at position {row[0]}")) from None
+        raise StorageDamagedError(_describe_damage(f"the entry at position {row[0]}")) from None
 
 
 def _flags(head: Head) -> int:
-    return (ALLOW_RECREATE if head.allow_recreate else 0) | (
-        ALLOW_CONTINUATION if head.allow_continuation else 0
-    )
+    recreate = ALLOW_RECREATE if head.allow_recreate else 0
+    continuation = ALLOW_CONTINUATION if head.allow_continuation else 0
+    return recreate | continuation
 
 
 def entry_check(
@@ -414,5 +431,5 @@ def _sequence_check(number: int, client: bytes, column: int) -> int:
     return crc32(_SEQUENCE.pack(number, client, column)) - _CRC_HALF
 
 
-def _damaged(what: str) -> str:
-    return f"{what} is corrupt. Find out what modified it, and restore the log from a backup."
+def _describe_damage(subject: str) -> str:
+    return f"{subject} is corrupt. Find out what modified it, and restore the log from a backup."
