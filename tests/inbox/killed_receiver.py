@@ -28,7 +28,7 @@ from tests.support.lines import kill_with_children, next_line
 
 @contextmanager
 def receivers() -> Iterator[Receivers]:
-    """A server of lives; it ends with the block."""
+    """A server that forks the receivers. It ends with the block."""
     process = forked.Popen(
         [sys.executable, "-m", "tests.inbox.killed_receiver"],
         stdin=subprocess.PIPE,

@@ -21,16 +21,16 @@ UNKNOWN = {"id": "e1", "type": "acme.unknown.v1"}
 
 
 @pytest.fixture(scope="module")
-def lives():
+def killed_receivers():
     with receivers() as made:
         yield made
 
 
 def test_concurrent_duplicate_deliveries_to_four_processes_create_one_event(
-    app_db: AppDb, lives: Receivers
+    app_db: AppDb, killed_receivers: Receivers
 ):
     events = [{"id": "e1"}] * 13
-    results = lives.live(app_db.url, events, processes=4, at_once=True)
+    results = killed_receivers.live(app_db.url, events, processes=4, at_once=True)
     responses = [response for result in results for response in result["answers"]]
     assert len(responses) == 52
     assert {response["status"] for response in responses} == {200}
@@ -57,12 +57,12 @@ def test_concurrent_duplicate_deliveries_to_four_processes_create_one_event(
     ],
 )
 def test_redelivery_after_the_receiver_is_killed_before_responding_leaves_one_receipt(
-    app_db: AppDb, lives: Receivers, kill, is_kept: bool
+    app_db: AppDb, killed_receivers: Receivers, kill, is_kept: bool
 ):
-    (died,) = lives.live(app_db.url, [{"id": "e1"}], **kill)
+    (died,) = killed_receivers.live(app_db.url, [{"id": "e1"}], **kill)
     assert died == {"answers": [], "signal": -signal.SIGKILL}
     assert app_db.count(receipts) == is_kept
-    (lived,) = lives.live(app_db.url, [{"id": "e1"}, {"id": "e1"}])
+    (lived,) = killed_receivers.live(app_db.url, [{"id": "e1"}, {"id": "e1"}])
     dispositions = [response["disposition"] for response in lived["answers"]]
     assert dispositions == ["duplicate" if is_kept else "accepted", "duplicate"]
     assert app_db.count(receipts) == app_db.count(all_tasks) == app_db.count(task_rows) == 1
@@ -70,11 +70,11 @@ def test_redelivery_after_the_receiver_is_killed_before_responding_leaves_one_re
 
 
 def test_killing_the_receiver_at_any_statement_while_it_quarantines_an_event_leaves_no_rows(
-    app_db: AppDb, lives: Receivers
+    app_db: AppDb, killed_receivers: Receivers
 ):
     tables = (receipts, quarantine, incidents, alerts, all_tasks)
     for statement in range(40):
-        (result,) = lives.live(app_db.url, [UNKNOWN], statement=statement)
+        (result,) = killed_receivers.live(app_db.url, [UNKNOWN], statement=statement)
         if result["signal"] == 0:
             break
         assert [app_db.count(table) for table in tables] == [0] * 5
@@ -84,25 +84,27 @@ def test_killing_the_receiver_at_any_statement_while_it_quarantines_an_event_lea
     assert statement > 5, "there were statements to be killed at"
     assert result["answers"][0]["disposition"] == "quarantined"
     assert [app_db.count(table) for table in tables] == [1] * 5
-    (killed,) = lives.live(app_db.url, [UNKNOWN | {"id": "e2"}], point="before_quarantine_commit")
+    (killed,) = killed_receivers.live(
+        app_db.url, [UNKNOWN | {"id": "e2"}], point="before_quarantine_commit"
+    )
     assert killed["signal"] == -signal.SIGKILL
     assert [app_db.count(table) for table in tables] == [1] * 5
     assert app_db.find_violations() == []
 
 
 def test_killing_the_receiver_during_a_group_commit_leaves_no_partly_stored_event(
-    app_db: AppDb, lives: Receivers
+    app_db: AppDb, killed_receivers: Receivers
 ):
     events = [{"id": f"e{n}"} for n in range(5)]
-    (died,) = lives.live(app_db.url, events, at_once=True, point="before_receipt_insert")
+    (died,) = killed_receivers.live(app_db.url, events, at_once=True, point="before_receipt_insert")
     assert died == {"answers": [], "signal": -signal.SIGKILL}
     assert app_db.count(receipts) == 0
     for statement in (2, 3, 4):
-        (died,) = lives.live(app_db.url, events, at_once=True, statement=statement)
+        (died,) = killed_receivers.live(app_db.url, events, at_once=True, statement=statement)
         kept = app_db.count(receipts)
         # Timing decides which deliveries share a commit, so the number kept is not fixed.
         assert len(died["answers"]) <= kept == app_db.count(all_tasks) == app_db.count(task_rows)
-    (lived,) = lives.live(app_db.url, events, at_once=True)
+    (lived,) = killed_receivers.live(app_db.url, events, at_once=True)
     assert {response["status"] for response in lived["answers"]} == {200}
     assert app_db.count(receipts) == app_db.count(all_tasks) == 5
     assert app_db.find_violations() == []
