@@ -24,6 +24,7 @@ from landed.log.protocol.connection import ClientConnection
 from landed.log.protocol.messages import Identify
 from landed.log.server.access import hash_key
 from tests.log.server.peer import CLIENT, Peer, key, write
+from tests.log.server.test_bounds import header
 from tests.support.certificates import Authority
 from tests.support.log_server import Serving
 
