@@ -15,7 +15,8 @@ from benchmarks.compare import APPLICATIONS, lines_of
 from tests.support.pages import find_block, python_blocks
 
 ROOT = Path(__file__).parents[2]
-PAGES = [*ROOT.glob("*.md"), *(ROOT / "docs").rglob("*.md")]
+INDEXES = [ROOT / "examples/README.md", ROOT / "tests/README.md"]
+PAGES = [*ROOT.glob("*.md"), *INDEXES, *(ROOT / "docs").rglob("*.md")]
 PLACES = [ROOT, ROOT / "src", ROOT / "src/landed"]
 
 
@@ -59,9 +60,10 @@ def run_sources() -> dict[Path, str]:
     tests = [*(ROOT / "tests").rglob("*.py"), *(ROOT / "examples").rglob("test*.py")]
     sources = {path: path.read_text("utf-8") for path in tests if path != Path(__file__)}
     words = set(re.findall(r"\w+", " ".join([*sources.values(), *map(str, tests)])))
-    for path in [*(ROOT / "examples").rglob("*.py"), *(ROOT / "demo").rglob("*.py")]:
-        if Path(path.relative_to(ROOT).parts[1]).stem in words:
-            sources[path] = path.read_text("utf-8")
+    for folder in [*(ROOT / "examples").iterdir(), ROOT / "demo"]:
+        for path in folder.rglob("*.py"):
+            if Path(path.relative_to(folder).parts[0]).stem in words:
+                sources[path] = path.read_text("utf-8")
     return sources
 
 
