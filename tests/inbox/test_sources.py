@@ -1,5 +1,6 @@
 """The options of ``landed.webhooks`` and ``source.on``, and the rule that no authentic event is dropped."""
 
+import asyncio
 from collections.abc import Callable
 from contextlib import nullcontext
 from datetime import UTC, datetime
@@ -9,8 +10,8 @@ from urllib.parse import urlencode
 import pytest
 from pydantic import BaseModel
 from sqlalchemy import create_engine
-from sqlalchemy.ext.asyncio import AsyncSession
-from sqlalchemy.orm import Session, sessionmaker
+from sqlalchemy.ext.asyncio import AsyncSession, async_scoped_session
+from sqlalchemy.orm import Session, scoped_session, sessionmaker
 from twilio.request_validator import RequestValidator
 
 from landed import ConfigurationError, Landed, ReceivedEvent, Tenants
@@ -332,26 +333,31 @@ async def test_twilio_signature_verification_agrees_with_the_twilio_sdk(app_db):
 # --- Routes of the application ---
 
 
-async def receive(shop: Shop, source: Source, delivery: Any, *, then: str | None = None) -> Any:
+async def receive(
+    shop: Shop, source: Source, delivery: Any, *, then: str | None = None, is_scoped: bool = False
+) -> Any:
     """Receive as a route would: on its own, or in a session that then commits or rolls back."""
     if then is None:
         return await source.receive(*delivery) if shop.is_async else source.receive_sync(*delivery)
     if not shop.is_async:
-        with shop.sessions() as db:
+        scoped = scoped_session(shop.sessions)
+        with scoped() as db:
             db.execute(note(then))
-            response = source.receive_sync(*delivery, db)
+            response = source.receive_sync(*delivery, scoped if is_scoped else db)
             getattr(db, then)()
             return response
-    async with shop.sessions() as db:
+    scoped = async_scoped_session(shop.sessions, asyncio.current_task)
+    async with scoped() as db:
         await db.execute(note(then))
-        response = await source.receive(*delivery, db)
+        response = await source.receive(*delivery, scoped if is_scoped else db)
         await getattr(db, then)()
         return response
 
 
 @sync_and_async
+@pytest.mark.parametrize("is_scoped", [False, True])
 async def test_a_custom_route_can_store_a_webhook_in_its_own_transaction_or_let_landed_commit_it(
-    app_db, driver
+    app_db, driver, is_scoped
 ):
     shop = Shop(app_db, driver=driver)
     slack = shop.landed.webhooks(Slack(SECRET))
@@ -360,7 +366,9 @@ async def test_a_custom_route_can_store_a_webhook_in_its_own_transaction_or_let_
     async with shop:
         for id, then in (("1", "rollback"), ("2", "commit"), ("3", None), ("2", None)):
             assert (
-                await receive(shop, shop.source, sign("paid", {}, id), then=then)
+                await receive(
+                    shop, shop.source, sign("paid", {}, id), then=then, is_scoped=is_scoped
+                )
             ).status_code == 200
         headers, body = sign("paid", {}, "4")
         for then in (None, "rollback"):

@@ -7,10 +7,12 @@ Guards against ``later`` and ``now`` that take anything, and find out at a custo
 
 from datetime import timedelta
 
-from sqlalchemy.ext.asyncio import AsyncSession
+from sqlalchemy.ext.asyncio import AsyncSession, async_scoped_session
+from sqlalchemy.orm import Session, scoped_session
 
 from landed import ApiClient, Batch, Enqueued, Landed, ReceivedEvent, Rejected, Result
 from landed.providers import Stripe
+from landed.testing import Harness, SyncHarness
 
 landed = Landed("shop", caller="anonymous")
 stripe = landed.webhooks(Stripe())
@@ -48,6 +50,22 @@ async def send() -> None:
     await refund.now(1, cents="5")  # type: ignore[arg-type]
     await refund.options(wait=2).now(1, cents="5")  # type: ignore[arg-type]
     print(page)
+
+
+async def use_scoped_sessions(
+    db: scoped_session[Session], async_db: async_scoped_session[AsyncSession]
+) -> None:
+    enqueued: list[Enqueued] = [
+        refund.later(db, 1, cents=5),
+        await expire.later(async_db, 1),
+        *expire.later_many(db, [(1,)]),
+    ]
+    is_cancelled: bool = expire.cancel(db, enqueued[1])
+    print(is_cancelled, stripe.receive_sync({}, b"", db).status_code)
+
+
+def inspect_effects(harness: Harness, sync_harness: SyncHarness) -> None:
+    print(harness.sent(refund), sync_harness.sent(refund))
 
 
 def compare_states(result: Result, enqueued: Enqueued) -> None:

@@ -14,8 +14,8 @@ from functools import partial
 from types import EllipsisType
 from typing import Any, Concatenate, Final, Generic, ParamSpec, Self, TypeVar, Unpack, overload
 
-from sqlalchemy.ext.asyncio import AsyncSession
-from sqlalchemy.orm import Session
+from sqlalchemy.ext.asyncio import AsyncSession, async_scoped_session
+from sqlalchemy.orm import Session, scoped_session
 
 from landed._internal.durations import parse_delay, parse_duration, parse_wait_s, to_seconds
 from landed._internal.errors import (
@@ -269,10 +269,12 @@ class Effect(Task[Result], Generic[P]):
 
     @overload
     def later(  # type: ignore[overload-overlap]
-        self, db: AsyncSession, /, *args: P.args, **kwargs: P.kwargs
+        self, db: AsyncSession | async_scoped_session[Any], /, *args: P.args, **kwargs: P.kwargs
     ) -> Awaitable[Enqueued]: ...
     @overload
-    def later(self, db: Session, /, *args: P.args, **kwargs: P.kwargs) -> Enqueued: ...
+    def later(
+        self, db: Session | scoped_session[Any], /, *args: P.args, **kwargs: P.kwargs
+    ) -> Enqueued: ...
     @overload
     def later(self, /, *args: P.args, **kwargs: P.kwargs) -> Enqueued: ...
     def later(self, /, *args: Any, **kwargs: Any) -> Any:

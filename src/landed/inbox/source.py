@@ -18,8 +18,8 @@ from typing import Any, Final, Protocol, TypedDict, TypeVar, Unpack
 from uuid import UUID
 
 import msgspec
-from sqlalchemy.ext.asyncio import AsyncSession
-from sqlalchemy.orm import Session
+from sqlalchemy.ext.asyncio import AsyncSession, async_scoped_session
+from sqlalchemy.orm import Session, scoped_session
 
 from landed._internal import blocking
 from landed._internal.config import ENVIRON, prepare_error
@@ -385,7 +385,7 @@ class Source:
         self,
         headers: RequestHeaders,
         body: bytes,
-        db: AsyncSession | None = None,
+        db: AsyncSession | async_scoped_session[Any] | None = None,
         *,
         query: str | bytes = "",
     ) -> WebhookResponse:
@@ -401,6 +401,8 @@ class Source:
         Returns:
             The response for the sender. A rejected delivery does not raise.
         """
+        if isinstance(db, async_scoped_session):
+            db = db()
         if db is not None and not isinstance(db, AsyncSession):
             raise TypeError("receive() takes an AsyncSession. With a Session, call receive_sync().")
         try:
@@ -422,7 +424,7 @@ class Source:
         self,
         headers: RequestHeaders,
         body: bytes,
-        db: Session | None = None,
+        db: Session | scoped_session[Any] | None = None,
         *,
         query: str | bytes = "",
     ) -> WebhookResponse:
@@ -430,6 +432,8 @@ class Source:
 
         This is the synchronous version of ``receive``, and takes the same arguments.
         """
+        if isinstance(db, scoped_session):
+            db = db()
         if db is not None and not isinstance(db, Session):
             raise TypeError(
                 "receive_sync() takes a Session. With an AsyncSession, await receive()."

@@ -12,8 +12,8 @@ from typing import Any, Literal, NamedTuple, Unpack, cast, overload
 from uuid import UUID
 
 import msgspec
-from sqlalchemy.ext.asyncio import AsyncSession
-from sqlalchemy.orm import Session
+from sqlalchemy.ext.asyncio import AsyncSession, async_scoped_session
+from sqlalchemy.orm import Session, scoped_session
 
 from landed._internal.config import ENVIRON, unwrap_setting
 from landed._internal.errors import ConfigurationError
@@ -137,11 +137,21 @@ class Topic:
 
     @overload
     def publish(
-        self, db: AsyncSession, /, type: str, data: object, key: str | int | UUID | None = None
+        self,
+        db: AsyncSession | async_scoped_session[Any],
+        /,
+        type: str,
+        data: object,
+        key: str | int | UUID | None = None,
     ) -> Awaitable[UUID]: ...
     @overload
     def publish(
-        self, db: Session, /, type: str, data: object, key: str | int | UUID | None = None
+        self,
+        db: Session | scoped_session[Any],
+        /,
+        type: str,
+        data: object,
+        key: str | int | UUID | None = None,
     ) -> UUID: ...
     @overload
     def publish(self, /, type: str, data: object, key: str | int | UUID | None = None) -> UUID: ...
@@ -166,9 +176,13 @@ class Topic:
         return self._runtime.run_within(db, partial(self._store, message, None))
 
     @overload
-    def publish_many(self, db: AsyncSession, messages: Messages, /) -> Awaitable[list[UUID]]: ...
+    def publish_many(
+        self, db: AsyncSession | async_scoped_session[Any], messages: Messages, /
+    ) -> Awaitable[list[UUID]]: ...
     @overload
-    def publish_many(self, db: Session, messages: Messages, /) -> list[UUID]: ...
+    def publish_many(
+        self, db: Session | scoped_session[Any], messages: Messages, /
+    ) -> list[UUID]: ...
     @overload
     def publish_many(self, messages: Messages, /) -> list[UUID]: ...
     def publish_many(self, /, *args: Any) -> Any:

@@ -147,7 +147,7 @@ class Harness:
         """The current simulated time, in UTC. Advance it with ``settle(after=...)``."""
         return datetime.fromtimestamp(self._clock.us / 1_000_000, UTC)
 
-    def sent(self, effect: Effect[Any], *, tenant: str | None = None) -> list[Mapping[str, Any]]:
+    def sent(self, effect: Effect[...], *, tenant: str | None = None) -> list[Mapping[str, Any]]:
         """Return the arguments with which the worker ran an effect, oldest first.
 
         There is one mapping per attempt, such as ``{"order_id": 7}``, so a retried effect appears
@@ -163,7 +163,7 @@ class Harness:
         """Return the messages that an outbox has sent, oldest first."""
         return list(self._sinks[topic.name].messages)
 
-    def respond(self, effect: Effect[Any], response: FakeResponse) -> None:
+    def respond(self, effect: Effect[...], response: FakeResponse) -> None:
         """Set the fake response to all later HTTP requests that an effect sends.
 
         Pass an ``httpx.Response``, an httpx exception to raise, or a function that takes the

@@ -91,7 +91,7 @@ class SyncHarness:
         """The HTTP requests that effects have sent with their ``api`` client, oldest first."""
         return self._inner.requests
 
-    def sent(self, effect: Effect[Any], *, tenant: str | None = None) -> list[Mapping[str, Any]]:
+    def sent(self, effect: Effect[...], *, tenant: str | None = None) -> list[Mapping[str, Any]]:
         """Return the arguments with which the worker ran an effect, oldest first.
 
         There is one mapping per attempt, such as ``{"order_id": 7}``, so a retried effect appears
@@ -103,7 +103,7 @@ class SyncHarness:
         """Return the messages that an outbox has sent, oldest first."""
         return self._inner.published(topic)
 
-    def respond(self, effect: Effect[Any], response: FakeResponse) -> None:
+    def respond(self, effect: Effect[...], response: FakeResponse) -> None:
         """Set the fake response to all later HTTP requests that an effect sends.
 
         Pass an ``httpx.Response``, an httpx exception to raise, or a function that takes the

@@ -25,8 +25,8 @@ from typing import (
     overload,
 )
 
-from sqlalchemy.ext.asyncio import AsyncSession
-from sqlalchemy.orm import Session
+from sqlalchemy.ext.asyncio import AsyncSession, async_scoped_session
+from sqlalchemy.orm import Session, scoped_session
 
 from landed._internal.durations import parse_delay
 from landed._internal.errors import ConfigurationError
@@ -149,9 +149,11 @@ class Task(ABC, Generic[S]):
         return variant
 
     @overload
-    def cancel(self, db: AsyncSession, key: object, /) -> Awaitable[bool]: ...
+    def cancel(
+        self, db: AsyncSession | async_scoped_session[Any], key: object, /
+    ) -> Awaitable[bool]: ...
     @overload
-    def cancel(self, db: Session, key: object, /) -> bool: ...
+    def cancel(self, db: Session | scoped_session[Any], key: object, /) -> bool: ...
     @overload
     def cancel(self, key: object, /) -> bool: ...
     def cancel(self, /, *args: Any) -> Any:
@@ -183,10 +185,17 @@ class Task(ABC, Generic[S]):
 
     @overload
     def reschedule(
-        self, db: AsyncSession, key: object, /, *, after: timedelta | float
+        self,
+        db: AsyncSession | async_scoped_session[Any],
+        key: object,
+        /,
+        *,
+        after: timedelta | float,
     ) -> Awaitable[bool]: ...
     @overload
-    def reschedule(self, db: Session, key: object, /, *, after: timedelta | float) -> bool: ...
+    def reschedule(
+        self, db: Session | scoped_session[Any], key: object, /, *, after: timedelta | float
+    ) -> bool: ...
     @overload
     def reschedule(self, key: object, /, *, after: timedelta | float) -> bool: ...
     def reschedule(self, /, *args: Any, after: timedelta | float) -> Any:
@@ -386,10 +395,12 @@ class Job(Task[JobStatus], Generic[P]):
 
     @overload
     def later(  # type: ignore[overload-overlap]
-        self, db: AsyncSession, /, *args: P.args, **kwargs: P.kwargs
+        self, db: AsyncSession | async_scoped_session[Any], /, *args: P.args, **kwargs: P.kwargs
     ) -> Awaitable[Enqueued]: ...
     @overload
-    def later(self, db: Session, /, *args: P.args, **kwargs: P.kwargs) -> Enqueued: ...
+    def later(
+        self, db: Session | scoped_session[Any], /, *args: P.args, **kwargs: P.kwargs
+    ) -> Enqueued: ...
     @overload
     def later(self, /, *args: P.args, **kwargs: P.kwargs) -> Enqueued: ...
     def later(self, /, *args: Any, **kwargs: Any) -> Any:
@@ -424,9 +435,11 @@ class Job(Task[JobStatus], Generic[P]):
         return self._runtime.run_within(db, enqueue)
 
     @overload
-    def later_many(self, db: AsyncSession, calls: Calls, /) -> Awaitable[list[Enqueued]]: ...
+    def later_many(
+        self, db: AsyncSession | async_scoped_session[Any], calls: Calls, /
+    ) -> Awaitable[list[Enqueued]]: ...
     @overload
-    def later_many(self, db: Session, calls: Calls, /) -> list[Enqueued]: ...
+    def later_many(self, db: Session | scoped_session[Any], calls: Calls, /) -> list[Enqueued]: ...
     @overload
     def later_many(self, calls: Calls, /) -> list[Enqueued]: ...
     def later_many(self, /, *args: Any) -> Any:

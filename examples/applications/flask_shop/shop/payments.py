@@ -15,7 +15,7 @@ def paid(event):
     if order.state == "new":
         order.state = "paid"
     elif order.state == "expired":
-        refund.later(db.session, order.id, payment=event.object["payment_intent"])  # type: ignore[call-overload]
+        refund.later(db.session, order.id, payment=event.object["payment_intent"])
 
 
 @landed.job(key="{order}", atomic=True)

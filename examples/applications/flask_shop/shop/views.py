@@ -29,7 +29,7 @@ def create_order(item):
     order = Order(user_id=current_user.id, item=item)
     db.session.add(order)
     db.session.flush()
-    expire.options(after=timedelta(minutes=30)).later(db.session, order.id)  # type: ignore[call-overload]
+    expire.options(after=timedelta(minutes=30)).later(db.session, order.id)
     db.session.commit()
     return order
 
