@@ -1,6 +1,6 @@
 """``@landed.once``: the life of one request, in any framework (rules K15 to K18, and K23 to K26).
 
-The outermost middleware creates an ``RequestAttempt`` and finishes it. In between, the decorator claims the key
+The outermost middleware creates a ``RequestAttempt`` and finishes it. In between, the decorator claims the key
 and starts the function. Landed observes only how the function ends, and nothing that it does.
 """
 

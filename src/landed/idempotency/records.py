@@ -328,9 +328,8 @@ class KeyClaim:
             if not self._values["fingerprint"].startswith(row.fingerprint):
                 raise key_problem(ProblemCode.KEY_REUSED)
             if self.is_repeatable and row.is_unknown:
-                raise key_problem(
-                    ProblemCode.KEY_IN_USE
-                )  # it has just failed, and the next retry runs
+                # Another call has just failed. The next retry takes the key over.
+                raise key_problem(ProblemCode.KEY_IN_USE)
             if row.state in replayable:
                 self.stored_subclass = row.error_type
                 self.stored_outcome = (

@@ -439,9 +439,8 @@ class _OrmHandler:
                     (savepoints, partial(self._call_hook, tx.cause.tenant, hook), robust)
                     for savepoints, hook, robust in wrapper.run_on_commit[first_hook:]
                 ]
-                if (
-                    not test_connection
-                ):  # the functions run in autocommit mode, where a SET is permanent
+                if not test_connection:
+                    # The functions run in autocommit mode, where a SET is permanent.
                     tx.conn.connection.invalidate(soft=True)
             if test_connection:  # a test never commits
                 hooks = wrapper.run_on_commit[first_hook:]
