@@ -16,7 +16,7 @@ from landed.inbox.classification import (
     UnsupportedVersionError,
     classify,
     fingerprint_event,
-    is_beyond_floor,
+    is_too_old,
 )
 from landed.inbox.events import DeliveredEvent, IdentityRule
 
@@ -104,4 +104,4 @@ def test_json_formatting_never_changes_an_events_fingerprint(document):
 def test_an_event_is_too_old_to_deduplicate_only_if_its_time_is_before_the_retention_cutoff(
     floor, occurred, is_beyond
 ):
-    assert is_beyond_floor(event(occurred_us=occurred), floor) is is_beyond
+    assert is_too_old(event(occurred_us=occurred), floor) is is_beyond

@@ -8,7 +8,7 @@ from sqlalchemy import update
 
 from landed.db.database import Database
 from landed.ops.worker import LOADERS
-from landed.worker.execution.runner import HandlerRunner
+from landed.worker.execution.runner import TaskRunner
 from tests.ops.test_retention import event_ids, expire
 from tests.support.databases import AppDb
 from tests.support.deliveries import TYPE, door
@@ -20,7 +20,7 @@ INVOICE = {"type": TYPE, "data": {"id": "481", "cents": 1200}}
 async def handle(at) -> int:
     """Let the handlers run; returns how many events they saw."""
     runtime = at.runtime
-    loop = HandlerRunner(
+    loop = TaskRunner(
         Database(runtime.engine, runtime.app_context),
         runtime.registry,
         LOADERS,

@@ -75,7 +75,7 @@ async def test_worker_queues_are_selected_by_name_or_by_kind(app_db):
             "effect:acme",
             "reconcile:acme",
             "takeover",
-            "rescue",
+            "recovery",
             "housekeeping",
         ]
         assert [a.name for a in select_loops(loops, ["effect", "housekeeping"])] == [

@@ -47,7 +47,7 @@ from landed.aggregates.model import (
     Target,
     parse_ids,
 )
-from landed.aggregates.states import TIMEOUT_S, FoldedState, Folder, Receipt, States
+from landed.aggregates.states import TIMEOUT_S, CommandReceipt, FoldedState, Folder, States
 from landed.aggregates.values import Event
 from landed.log import model
 from landed.log.client.base import Log, for_decisions
@@ -300,7 +300,7 @@ def _encode_receipt(
     call: CommandCall, versions: dict[UUID, tuple[int, int]], rejection: Rejected | None
 ) -> tuple[NewEvent]:
     stored = None if rejection is None else (f"{rejection.code}", int(rejection.status))
-    receipt = Receipt(call.fingerprint, versions, stored, subclass_name(rejection))
+    receipt = CommandReceipt(call.fingerprint, versions, stored, subclass_name(rejection))
     return (NewEvent(RECEIPT, msgspec.msgpack.encode(receipt)),)
 
 
@@ -391,14 +391,14 @@ class CommandExecutor:
 
     async def _find_receipt(
         self, call: CommandCall, outcome: CommandOutcome[FoldedState, FoldedState]
-    ) -> Receipt:
+    ) -> CommandReceipt:
         """Return the receipt of a key that has been decided, or raise the reason why there is none."""
         receipt_source: object = outcome
         if outcome.applied is Applied.APPLIED and not isinstance(outcome, Done):
             receipt_source = await self._loop.read_state(self._receipt_key(call))
         match receipt_source:
-            case Done((FoldedState(Receipt() as receipt), *_)) | StateAt(
-                FoldedState(Receipt() as receipt)
+            case Done((FoldedState(CommandReceipt() as receipt), *_)) | StateAt(
+                FoldedState(CommandReceipt() as receipt)
             ):
                 if receipt.fingerprint == call.fingerprint:
                     return receipt
@@ -413,7 +413,7 @@ class CommandExecutor:
         detail = "This idempotency key was already used for a different request."
         raise KeyProblem("idempotency_key_reused", detail, status=422)
 
-    async def _repeat_decision(self, call: CommandCall, receipt: Receipt) -> Any:
+    async def _repeat_decision(self, call: CommandCall, receipt: CommandReceipt) -> Any:
         """Return or raise a decision that is already committed."""
         if receipt.rejection is not None:
             raise await self._rebuild_rejection(call, receipt, *receipt.rejection)
@@ -431,7 +431,7 @@ class CommandExecutor:
             raise KeyProblem("result_unavailable", detail, status=500) from error
 
     async def _rebuild_rejection(
-        self, call: CommandCall, receipt: Receipt, code: str, status: int
+        self, call: CommandCall, receipt: CommandReceipt, code: str, status: int
     ) -> Rejected:
         """Return a stored rejection with its details, which may be personal and are not stored.
 
@@ -456,7 +456,7 @@ class CommandExecutor:
         return as_subclass(rejection, receipt.rejection_subclass, {})
 
     async def _read_at(
-        self, keys: Sequence[AggregateKey], receipt: Receipt, when: int
+        self, keys: Sequence[AggregateKey], receipt: CommandReceipt, when: int
     ) -> dict[AggregateKey, FoldedState]:
         """Return the states as they were before or after a decision."""
         if any(key.id not in receipt.versions for key in keys):

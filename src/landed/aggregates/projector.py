@@ -37,7 +37,7 @@ from landed.worker.definitions.registry import Handler
 from landed.worker.definitions.signatures import FunctionLimits, FunctionSpec
 from landed.worker.definitions.tenants import ActivationError
 from landed.worker.dispatch.stalls import excluding_from_round
-from landed.worker.execution.atomic_caller import CallTransaction, HandlerCaller, Invocation
+from landed.worker.execution.atomic_caller import AtomicCaller, CallTransaction, Invocation
 from landed.worker.execution.failures import FailureLogEntry, HandlerCall, describe_failure
 from landed.worker.runtime import Runtime
 from landed.worker.store import projection_cursors
@@ -354,7 +354,7 @@ class Projector:
         self._runtime = runtime
         self._log = log
         self._database = database
-        self._caller = HandlerCaller(database, on_event=runtime.on_event)
+        self._caller = AtomicCaller(database, on_event=runtime.on_event)
         functions = [*chain.from_iterable(definition.functions.values()), definition.reset]
         spec = replace(
             functions[0],

@@ -51,7 +51,7 @@ _REPLAYS_RETAINED: Final = 4
 _LOG: Final = logging.getLogger("landed")
 
 
-class Receipt(msgspec.Struct, frozen=True, array_like=True):
+class CommandReceipt(msgspec.Struct, frozen=True, array_like=True):
     """The one decision of an idempotency key. It has no personal data, so it is never erased."""
 
     fingerprint: bytes
@@ -62,7 +62,7 @@ class Receipt(msgspec.Struct, frozen=True, array_like=True):
     rejection_subclass: str | None = None
 
 
-_decode_receipt: Final = msgspec.msgpack.Decoder(Receipt).decode
+_decode_receipt: Final = msgspec.msgpack.Decoder(CommandReceipt).decode
 
 
 class FoldedState(NamedTuple):

@@ -86,7 +86,7 @@ from landed.worker.definitions.signatures import (
     to_comparable,
 )
 from landed.worker.definitions.tenants import ActivationError
-from landed.worker.jobs import CallOptions, Enqueued, ResultState, Task
+from landed.worker.jobs import CallOptions, Enqueued, ResultState, TaskDefinition
 from landed.worker.runtime import Runtime
 from landed.worker.store.subscriptions import Subscription, effect_topic
 from landed.worker.transaction.sessions import Tx, is_in_managed_transaction, running_effect
@@ -132,7 +132,7 @@ class Result:
     status_code: int | None = None
 
 
-class Effect(Task[Result], Generic[P]):
+class Effect(TaskDefinition[Result], Generic[P]):
     """One write to an external system, created by ``@landed.effect``. Enqueue it with ``later``."""
 
     _KIND = "effect"

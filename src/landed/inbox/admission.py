@@ -20,7 +20,7 @@ from landed.inbox.classification import (
     Paths,
     SourceConfig,
     form_name,
-    is_beyond_floor,
+    is_too_old,
 )
 from landed.inbox.events import (
     QUERY,
@@ -228,7 +228,7 @@ class DeliveryVerifier:
         The event is marked as accepted, ignored or quarantined (held for review). Returns a
         rejection instead if the event is older than its source allows.
         """
-        if is_beyond_floor(event, source_config.age_floor_us(self.now_us())):
+        if is_too_old(event, source_config.age_floor_us(self.now_us())):
             return beyond_retention(source_config.name)
         event = replace(event, headers=headers_to_store(delivery.headers, source_config))
         routes = routes_of(self.registry, source_config.name)

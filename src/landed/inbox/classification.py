@@ -184,7 +184,7 @@ def is_ignored(type: str, patterns: frozenset[str]) -> bool:
     return any(type == pattern or fnmatchcase(type, pattern) for pattern in patterns)
 
 
-def is_beyond_floor(event: DeliveredEvent, floor_us: int | None) -> bool:
+def is_too_old(event: DeliveredEvent, floor_us: int | None) -> bool:
     """Return whether an event occurred before ``floor_us``, in microseconds since 1970.
 
     Such an event is too old to be checked for duplicates. Returns ``False`` if the event has no

@@ -55,7 +55,7 @@ class Housekeeper(ConditionalLoop):
         self._functions |= {
             (queue_of("message", name), name) for name in worker_context.registry.destinations
         }
-        self._erased_ms: float | None = None
+        self._swept_ms: float | None = None
         self._position = retention.SweepPosition()
         self._shares_one_writer = not worker_context.database.is_postgres
         self._gauged_ms: float | None = None
@@ -76,7 +76,7 @@ class Housekeeper(ConditionalLoop):
             await self._worker_context.database.transact(forget)
             await self._report_gauges()
             changed += await unknown_requests.sweep(self._worker_context.database)
-        if self._is_due(self._erased_ms, self._worker_context.worker_settings.erase_every_s):
+        if self._is_due(self._swept_ms, self._worker_context.worker_settings.sweep_every_s):
             # A sweep may be long, and each of its batches has a deadline.
             with excluding_from_round():
                 changed += await self._erase()
@@ -177,7 +177,7 @@ class Housekeeper(ConditionalLoop):
                 await asyncio.sleep((self._now_ms() - started_ms) / 1000)
             self._position = position or retention.SweepPosition()
             if position is None:
-                self._erased_ms = self._now_ms()
+                self._swept_ms = self._now_ms()
                 return 0
         worker_context.on_event("retention.erased", {"rows": deleted})
         return deleted

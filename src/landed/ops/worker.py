@@ -40,7 +40,7 @@ from landed.worker.dispatch.stalls import Progress
 from landed.worker.execution.cron import Scheduler
 from landed.worker.execution.failures import HandlingSettings
 from landed.worker.execution.run_locks import Takeover
-from landed.worker.execution.runner import HandlerRunner
+from landed.worker.execution.runner import TaskRunner
 from landed.worker.runtime import Runtime
 
 _DEREGISTER_S: Final = 2.0
@@ -118,7 +118,7 @@ def create_loops(
     for_tasks = replace(worker_context, database=worker_context.database.for_tasks())
     periodic = replace(worker_context, database=worker_context.database.in_background())
     loops: list[Loop] = [
-        HandlerRunner(
+        TaskRunner(
             for_tasks.database,
             registry,
             LOADERS,

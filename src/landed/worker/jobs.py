@@ -116,7 +116,7 @@ class CallOptions(NamedTuple):
     wait: float | None = None
 
 
-class Task(ABC, Generic[S]):
+class TaskDefinition(ABC, Generic[S]):
     """The base of jobs and effects: a function that runs after a commit.
 
     Its methods identify a call by the :class:`Enqueued` that ``later`` returned, or by its key.
@@ -317,7 +317,7 @@ class JobOptions(TaskOptions, total=False):
     run_missed: bool | None
 
 
-class Job(Task[JobStatus], Generic[P]):
+class Job(TaskDefinition[JobStatus], Generic[P]):
     """A background function, registered with ``@landed.job``, that a worker runs after a commit.
 
     It runs in a transaction, which commits at most once, so it must not call other systems. With

@@ -86,7 +86,7 @@ async def test_a_tombstone_request_is_retried_when_its_response_is_lost(
     async with billing(app_db, bank, bus) as service:
         key = str(service.stored().idempotency_key)
         _pass_time(app_db)
-        await service.work("rescue")
+        await service.work("recovery")
         with service.sessions.begin() as db:
             assert service.collect.cancel(db, "481") is False, "it may have been executed"
     killed("after_tombstone_request", app_db, bank, bus)

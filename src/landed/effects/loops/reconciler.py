@@ -406,7 +406,7 @@ class AttemptRecovery(ConditionalLoop):
     retried.
     """
 
-    name = "rescue"
+    name = "recovery"
 
     def __init__(self, worker_context: WorkerContext) -> None:
         self._worker_context = worker_context

@@ -65,7 +65,7 @@ def count_attempts(runtime: Runtime) -> EventCallback:
 def classify_attempt(name: str, fields: Mapping[str, Any]) -> tuple[str, str, str] | None:
     """Return the kind, function and outcome of the attempt that an event reports, if any."""
     match name:
-        case "handling.ended" if fields["outcome"] != "done_before":
+        case "handling.ended" if fields["outcome"] != "skipped":
             outcome = _HANDLER_OUTCOMES.get(fields["outcome"], "failed")
             return fields["kind"], fields["handler"], outcome
         case "attempt.ended" if not fields["was_late"]:  # a late one was counted as recovered

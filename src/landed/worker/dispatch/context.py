@@ -31,7 +31,7 @@ class WorkerSettings:
     breaker_max_s: float = 30.0
     breaker_costly_max_s: float = 600.0
     """The longest pause while each failed call needs an operator."""
-    erase_every_s: float = 3600.0
+    sweep_every_s: float = 3600.0
     gauge_every_s: float = 15.0
 
 

@@ -1,6 +1,6 @@
 """Runs the transaction of a job, an event handler or a ``done`` function.
 
-``HandlerRunner.run_task`` in runner.py calls ``HandlerCaller.run``. Each transaction has four steps:
+``TaskRunner.run_task`` in runner.py calls ``AtomicCaller.run``. Each transaction has four steps:
 
 1. ``Invocation.begin`` marks the task as finished. Nobody else sees that before the commit.
 2. ``_call_function`` calls the application's function in the same transaction.
@@ -9,7 +9,7 @@
    session, and ``Database`` for any other.
 
 So the function's changes, the tasks that it enqueues and its completion commit atomically (rule H21).
-``HandlerCaller._call_in_transaction`` takes these steps for a ``def``, and ``run_in_session`` for an
+``AtomicCaller._call_in_transaction`` takes these steps for a ``def``, and ``run_in_session`` for an
 ``async def``. A failure is raised to the runner. A function with ``atomic=False`` has no such transaction,
 and is run by non_atomic_caller.py.
 """
@@ -86,7 +86,7 @@ _GRACE_S: Final = 1.0
 _PROBE_LEAD_S: Final = 2.0
 
 
-class HandlerCaller:
+class AtomicCaller:
     """Runs a handler and marks its work as done in the same transaction."""
 
     def __init__(self, database: Database, *, on_event: EventCallback) -> None:
@@ -280,7 +280,7 @@ async def run_in_session(
     """Run an async handler in a new session, and mark its task as done in the same transaction.
 
     Return ``False`` if the task has finished before or its lease is lost. For errors, see
-    ``HandlerCaller.run``.
+    ``AtomicCaller.run``.
     """
     handler: Any = invocation.handler.function
     session: AsyncSession = handler.sessions()
@@ -539,7 +539,7 @@ def _prepare_begin_batch(settings: str) -> TextClause:
     return text(sql).bindparams(ids, bindparam("token", type_=Uuid))
 
 
-class HandlerTransaction(CallTransaction):
+class TaskTransaction(CallTransaction):
     """The writes that mark tasks as done, committed together with the handler's changes.
 
     Args:

@@ -1,6 +1,6 @@
 """A loaded task, and the retry or incident that follows its failure.
 
-``HandlerRunner.run_task`` in runner.py calls ``FailureRecorder`` after a failed attempt.
+``TaskRunner.run_task`` in runner.py calls ``FailureRecorder`` after a failed attempt.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """The worker loop of the ``handle`` queue, which runs jobs, event handlers and ``done`` functions.
 
-Start with ``HandlerRunner.run_task``, which is the path of one task. The dispatcher
+Start with ``TaskRunner.run_task``, which is the path of one task. The dispatcher
 (dispatch/dispatcher.py) claims tasks, calls ``load`` for them, and passes each loaded task to ``work``.
 ``run_task`` then waits for a slot and runs the task. The path goes on in atomic_caller.py, which marks
 the task as finished, calls its function and commits, or in failures.py, which chooses between a retry
@@ -41,7 +41,7 @@ from landed.worker.definitions.attempt_scope import AttemptScope, HandlerError, 
 from landed.worker.definitions.registry import Handler, Registry
 from landed.worker.dispatch.dispatcher import QueueRunner
 from landed.worker.dispatch.loops import Grace, report_failure
-from landed.worker.execution.atomic_caller import HandlerCaller, HandlerTransaction, Invocation
+from landed.worker.execution.atomic_caller import AtomicCaller, Invocation, TaskTransaction
 from landed.worker.execution.failures import (
     DEFER_US,
     FailureRecorder,
@@ -140,7 +140,7 @@ def _build_job_call(row: tasks.TaskRow, handler: Handler) -> HandlerCall:
     )
 
 
-class HandlerRunner(QueueRunner[Sequence[LoadedTask]]):
+class TaskRunner(QueueRunner[Sequence[LoadedTask]]):
     """The worker loop that runs event handlers and jobs, within their concurrency limits.
 
     It serves the queue named ``handle``. Its unit of work is the tasks that take one slot: a single task,
@@ -190,7 +190,7 @@ class HandlerRunner(QueueRunner[Sequence[LoadedTask]]):
         self._registry = registry
         self._loaders = loaders
         self._invocations: dict[Invocation, list[LoadedTask]] = {}
-        self._caller = HandlerCaller(database, on_event=on_event)
+        self._caller = AtomicCaller(database, on_event=on_event)
         non_atomic_handlers = [
             handler for handler in handlers if isinstance(handler.function, NonAtomicHandler)
         ]
@@ -257,7 +257,7 @@ class HandlerRunner(QueueRunner[Sequence[LoadedTask]]):
                 try:
                     # Marks the task as finished, calls its function, and commits both together.
                     has_run = await self._run_transaction(invocation, [task])
-                    outcome = "done" if has_run else "done_before"
+                    outcome = "done" if has_run else "skipped"
                 except Exception as e:  # noqa: BLE001  # every failure is classified
                     outcome = await self._record_failure(task, invocation, e, started_ms)
             scope.report(partial(self._report_outcome, [task], outcome, started_ms))
@@ -289,7 +289,7 @@ class HandlerRunner(QueueRunner[Sequence[LoadedTask]]):
         if handler.limits.batch is not None:
             # A placeholder. The real batch is built once its tasks are marked as finished.
             call = merge_calls(handler, [first.call], [None])
-        create_transaction = partial(HandlerTransaction, batch)
+        create_transaction = partial(TaskTransaction, batch)
         traced = partial(first.traced, batch)
         outer_context = nullcontext if _is_async(handler) else self._registry.thread_context
         around = partial(scope.enter, outer_context)
@@ -366,7 +366,7 @@ class HandlerRunner(QueueRunner[Sequence[LoadedTask]]):
                 "handling.ended",
                 {**fields, "task_id": task.row.task_id, "attempt": task.row.attempts + 1},
             )
-            if outcome != "done_before":
+            if outcome != "skipped":
                 log_attempt(
                     task.describe_attempt(), _LOGGED_OUTCOMES.get(outcome, "failed"), seconds
                 )
@@ -505,7 +505,7 @@ class HandlerRunner(QueueRunner[Sequence[LoadedTask]]):
             invocation = self._create_invocation([task], scope)
             try:
                 has_run = await self._non_atomic.run(task.claim, invocation, on_overdue)
-                outcome = "done" if has_run else "done_before"
+                outcome = "done" if has_run else "skipped"
             except Exception as e:  # noqa: BLE001  # every failure is classified
                 outcome = await self._record_failure(task, invocation, e, started_ms)
         scope.report(partial(self._report_outcome, [task], outcome, started_ms))
