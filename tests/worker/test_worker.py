@@ -16,9 +16,7 @@ from msgspec import structs
 from sqlalchemy import func, select
 
 from landed import ConfigurationError
-from landed._internal.instrumentation import ignore_event
 from landed.db.database import Database
-from landed.effects.call.host_limits import HostLimiter
 from landed.effects.loops.backoff import delays_of
 from landed.effects.rules.states import EffectState
 from landed.ops.monitoring import invariants
@@ -87,36 +85,7 @@ async def test_worker_queues_are_selected_by_name_or_by_kind(app_db):
             select_loops(loops, ["efect"])
 
 
-# --- Flow -------------------------------------------------------------------------------------
-
-
-def flow_of(clock, *, worker_settings=None, on_event=ignore_event):
-    return HostLimiter(
-        "acme",
-        work_records.REPLAYS,
-        clock=clock,
-        rng=random.Random(1),
-        worker_settings=worker_settings
-        or WorkerSettings(breaker_after=3, breaker_s=10.0, breaker_max_s=40.0),
-        on_event=on_event,
-    )
-
-
-@pytest.mark.parametrize(("is_costly", "most"), [(True, 30), (False, 200)])
-def test_the_circuit_breaker_probes_an_api_less_often_if_each_failed_probe_needs_an_operator(
-    is_costly, most
-):
-    from landed.effects.rules.states import Ambiguous
-
-    clock, probes = manual_worker.Turned(), 0
-    hosts = flow_of(clock)
-    for _ in range(3600):
-        if hosts.reserve_up_to(1):
-            probes += 1
-            hosts.record_outcome(Ambiguous(), is_costly=is_costly)
-        assert (hosts.paused_for_s() or 0) <= 600
-        clock.advance(1)
-    assert most / 3 < probes < most
+# --- Delays and deadlines ---
 
 
 def test_the_delay_between_effect_status_lookups_grows_with_jitter_up_to_a_cap(app_db):

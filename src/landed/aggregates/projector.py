@@ -38,7 +38,8 @@ from landed.worker.definitions.signatures import FunctionLimits, FunctionSpec
 from landed.worker.definitions.tenants import ActivationError
 from landed.worker.dispatch.stalls import excluding_from_round
 from landed.worker.execution.atomic_caller import AtomicCaller, CallTransaction, Invocation
-from landed.worker.execution.failures import FailureLogEntry, HandlerCall, describe_failure
+from landed.worker.execution.failures import FailureLogEntry, describe_failure
+from landed.worker.execution.loaded_task import HandlerCall
 from landed.worker.runtime import Runtime
 from landed.worker.store import projection_cursors
 from landed.worker.store.projection_cursors import AppliedVersion, ProjectionCursor, ProjectionState

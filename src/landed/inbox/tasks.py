@@ -24,7 +24,7 @@ from landed.inbox.receipts import stored_headers
 from landed.inbox.registry import sources_of
 from landed.worker.definitions.registry import Handler, ReceivedEvent, Registry, TransportRef
 from landed.worker.dispatch.restore_detection import Recovery, read_recoveries
-from landed.worker.execution.failures import HandlerCall
+from landed.worker.execution.loaded_task import HandlerCall
 from landed.worker.execution.runner import CallBuilder
 from landed.worker.store import tasks
 from landed.worker.store.claims import Claim

@@ -35,7 +35,7 @@ from landed.effects.registry import effects_of
 from landed.ops.monitoring.invariants import check as broken_invariants
 from landed.testing.app_harness import is_time_passing, settle
 from landed.testing.checks import is_database_port, watch_network
-from landed.worker.execution.failures import LoadedTask
+from landed.worker.execution.loaded_task import LoadedTask
 
 
 class Crash(BaseException):  # simulates the end of the process

@@ -9,7 +9,7 @@ from landed._internal.tenants import format_subject
 from landed.db.connection import AppConnection
 from landed.effects.store.records import claimed_views
 from landed.worker.definitions.registry import Handler, Registry
-from landed.worker.execution.failures import HandlerCall
+from landed.worker.execution.loaded_task import HandlerCall
 from landed.worker.execution.runner import CallBuilder
 from landed.worker.store.claims import Claim
 from landed.worker.store.tasks import TaskRow

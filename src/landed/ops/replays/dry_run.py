@@ -28,7 +28,7 @@ from landed.ops.replays.retained import Replay, choose_handlers, load_single, re
 from landed.ops.replays.runs import BACKFILL, REPLAY
 from landed.worker.definitions.registry import Registry
 from landed.worker.execution.atomic_caller import run_discarded
-from landed.worker.execution.failures import HandlerCall, merge_calls
+from landed.worker.execution.loaded_task import HandlerCall, merge_calls
 from landed.worker.transaction.derived_ids import DerivedIds
 from landed.worker.transaction.non_atomic import NonAtomicHandler
 from landed.worker.transaction.sessions import (

@@ -67,11 +67,7 @@ from landed.db.pools import in_greenlet
 from landed.db.tables import tasks as task_rows
 from landed.worker.definitions.attempt_scope import HandlerError
 from landed.worker.definitions.registry import Handler
-from landed.worker.execution.failures import (
-    HandlerCall,
-    LoadedTask,
-    merge_calls,
-)
+from landed.worker.execution.loaded_task import HandlerCall, LoadedTask, merge_calls
 from landed.worker.store import incidents, tasks
 from landed.worker.transaction.sessions import (
     AsyncHandler,

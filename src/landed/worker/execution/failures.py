@@ -1,4 +1,4 @@
-"""A loaded task, and the retry or incident that follows its failure.
+"""The retry or incident that follows a task's failure.
 
 ``TaskRunner.run_task`` in runner.py calls ``FailureRecorder`` after a failed attempt.
 """
@@ -11,20 +11,16 @@ import random
 import re
 import sysconfig
 import traceback
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import AbstractContextManager, contextmanager
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 from types import FrameType
-from typing import Any, Final, NamedTuple, cast
-
-from msgspec import Struct
-from msgspec.structs import replace
+from typing import Final, NamedTuple
 
 from landed._internal.config import log_exception, prepare_error
 from landed._internal.errors import StorageError
-from landed._internal.instrumentation import EventCallback, SpanUpdater, continue_trace, link_traces
+from landed._internal.instrumentation import EventCallback
 from landed._internal.task_errors import (
     KeyEndedError,
     MisuseError,
@@ -35,15 +31,11 @@ from landed._internal.task_errors import (
 )
 from landed.db.connection import AppConnection, is_lock_timeout, jittered_delay_us
 from landed.db.database import Database
-from landed.worker.definitions.attempt_scope import Attempt, AttemptKind, AttemptScope
-from landed.worker.definitions.batches import create_batch
-from landed.worker.definitions.registry import Handler, ReceivedEvent
 from landed.worker.definitions.signatures import TIMEOUT_S
 from landed.worker.dispatch.dispatcher import LEASE_S
+from landed.worker.execution.loaded_task import LoadedTask
 from landed.worker.store import claims, failed_attempts, incidents, tasks
 from landed.worker.store.incidents import STILL_FAILING
-from landed.worker.transaction.non_atomic import NonAtomicHandler
-from landed.worker.transaction.sessions import BATCH, Cause, running_item
 
 TRIES_MAX: Final = 10
 """The failed attempts after which an incident is opened."""
@@ -79,105 +71,6 @@ class HandlingSettings:
     backoff_max_us: int = 600_000_000
     patience_us: int = 3 * 86_400_000_000
     """How long a task without ``retries=`` is still retried after its incident has opened."""
-
-
-class HandlerCall(Struct, frozen=True, kw_only=True):
-    """The argument and the tracing context for one call of a handler."""
-
-    argument: Any
-    cause: Cause
-    subject: str
-    """Names the event, effect or job in log messages."""
-    span: Mapping[str, Any]
-    """The attributes of its tracing span."""
-    key: str | None = None
-    """See ``Attempt.key``."""
-    event: ReceivedEvent[Any] | None = None
-    owner: str = "installation"
-    """The owner of an incident about it."""
-
-
-def merge_calls(
-    handler: Handler, calls: Sequence[HandlerCall], traces: Sequence[str | None]
-) -> HandlerCall:
-    """Return the one call of a function with ``batch=`` that replaces calls of the same tenant.
-
-    ``traces`` has the ``traceparent`` of each call.
-    """
-    # Jobs with equal arguments are indistinguishable, so they all get the earliest of their times.
-    since_us: dict[object, int | None] = {}
-    for call in sorted(calls, key=lambda call: call.cause.since_us or 0):
-        if call.cause.kind == "job":
-            since_us.setdefault(call.argument, call.cause.since_us)
-
-    @contextmanager
-    def enter_cause(call: HandlerCall, trace: str | None) -> Iterator[None]:
-        cause = replace(call.cause, since_us=since_us[call.argument]) if since_us else call.cause
-        with running_item(cause, call.event), _trace_call(handler, call, trace):
-            yield
-
-    times = [call.cause.since_us for call in calls if call.cause.since_us is not None]
-    tenant = calls[0].cause.tenant
-    earliest_us = min(times, default=None)
-    items = [
-        (call.argument, partial(enter_cause, call, trace))
-        for call, trace in zip(calls, traces, strict=True)
-    ]
-    return HandlerCall(
-        argument=create_batch(items),
-        cause=Cause(kind=BATCH, id=handler.name, tenant=tenant, since_us=earliest_us),
-        subject=handler.name,
-        span={},
-    )
-
-
-def _trace_call(
-    handler: Handler, call: HandlerCall, trace: str | None
-) -> AbstractContextManager[SpanUpdater]:
-    return continue_trace(trace, "landed.handle", handler=handler.name, **call.span)
-
-
-class LoadedTask(Struct, frozen=True):
-    """A task that this worker has claimed, with its handler and argument."""
-
-    claim: claims.Claim
-    handler: Handler
-    call: HandlerCall
-    claimed_ms: float
-    """The monotonic time at which it was loaded."""
-    build_call: Callable[[], HandlerCall]
-    """Decodes the argument again."""
-    locked_until_ms: float = 0.0
-    """Until this monotonic time, a statement of a disconnected attempt may keep the task's row locked."""
-    scope: AttemptScope | None = None
-    """The scope of its attempt, once that has begun."""
-
-    @property
-    def row(self) -> tasks.TaskRow:
-        """The task as it was claimed."""
-        return self.claim.row
-
-    @property
-    def is_atomic(self) -> bool:
-        """Whether its function runs in Landed's transaction."""
-        return not isinstance(self.handler.function, NonAtomicHandler)
-
-    def describe_attempt(self, *, is_batch: bool = False) -> Attempt:
-        """Return the ``Attempt`` that describes this task, or the batch that contains it."""
-        return Attempt(
-            kind=cast("AttemptKind", self.row.kind),
-            function=self.handler.name,
-            key=None if is_batch else self.call.key,
-            number=self.row.attempts + 1,
-            tenant=self.call.cause.tenant,
-        )
-
-    def traced(self, batch: Sequence[LoadedTask]) -> AbstractContextManager[SpanUpdater]:
-        """Return a context manager that records the handler's call for ``batch`` as a tracing span."""
-        if self.handler.limits.batch is None:
-            return _trace_call(self.handler, self.call, self.row.traceparent)
-        traces = (task.row.traceparent for task in batch)
-        return link_traces(traces, "landed.batch", handler=self.handler.name, size=len(batch))
 
 
 class TaskFailure(NamedTuple):

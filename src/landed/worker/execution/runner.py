@@ -42,14 +42,8 @@ from landed.worker.definitions.registry import Handler, Registry
 from landed.worker.dispatch.dispatcher import QueueRunner
 from landed.worker.dispatch.loops import Grace, report_failure
 from landed.worker.execution.atomic_caller import AtomicCaller, Invocation, TaskTransaction
-from landed.worker.execution.failures import (
-    DEFER_US,
-    FailureRecorder,
-    HandlerCall,
-    HandlingSettings,
-    LoadedTask,
-    merge_calls,
-)
+from landed.worker.execution.failures import DEFER_US, FailureRecorder, HandlingSettings
+from landed.worker.execution.loaded_task import HandlerCall, LoadedTask, merge_calls
 from landed.worker.execution.non_atomic_caller import NonAtomicCaller
 from landed.worker.execution.slots import LONG_S, Slots
 from landed.worker.jobs import merge_followers

@@ -1,0 +1,118 @@
+"""A claimed task with its function and argument, and the one call that a batch of them becomes."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager, contextmanager
+from functools import partial
+from typing import Any, cast
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from landed._internal.instrumentation import SpanUpdater, continue_trace, link_traces
+from landed.worker.definitions.attempt_scope import Attempt, AttemptKind, AttemptScope
+from landed.worker.definitions.batches import create_batch
+from landed.worker.definitions.registry import Handler, ReceivedEvent
+from landed.worker.store import claims, tasks
+from landed.worker.transaction.non_atomic import NonAtomicHandler
+from landed.worker.transaction.sessions import BATCH, Cause, running_item
+
+
+class HandlerCall(Struct, frozen=True, kw_only=True):
+    """The argument and the tracing context for one call of a handler."""
+
+    argument: Any
+    cause: Cause
+    subject: str
+    """Names the event, effect or job in log messages."""
+    span: Mapping[str, Any]
+    """The attributes of its tracing span."""
+    key: str | None = None
+    """See ``Attempt.key``."""
+    event: ReceivedEvent[Any] | None = None
+    owner: str = "installation"
+    """The owner of an incident about it."""
+
+
+def merge_calls(
+    handler: Handler, calls: Sequence[HandlerCall], traces: Sequence[str | None]
+) -> HandlerCall:
+    """Return the one call of a function with ``batch=`` that replaces calls of the same tenant.
+
+    ``traces`` has the ``traceparent`` of each call.
+    """
+    # Jobs with equal arguments are indistinguishable, so they all get the earliest of their times.
+    since_us: dict[object, int | None] = {}
+    for call in sorted(calls, key=lambda call: call.cause.since_us or 0):
+        if call.cause.kind == "job":
+            since_us.setdefault(call.argument, call.cause.since_us)
+
+    @contextmanager
+    def enter_cause(call: HandlerCall, trace: str | None) -> Iterator[None]:
+        cause = replace(call.cause, since_us=since_us[call.argument]) if since_us else call.cause
+        with running_item(cause, call.event), _trace_call(handler, call, trace):
+            yield
+
+    times = [call.cause.since_us for call in calls if call.cause.since_us is not None]
+    tenant = calls[0].cause.tenant
+    earliest_us = min(times, default=None)
+    items = [
+        (call.argument, partial(enter_cause, call, trace))
+        for call, trace in zip(calls, traces, strict=True)
+    ]
+    return HandlerCall(
+        argument=create_batch(items),
+        cause=Cause(kind=BATCH, id=handler.name, tenant=tenant, since_us=earliest_us),
+        subject=handler.name,
+        span={},
+    )
+
+
+def _trace_call(
+    handler: Handler, call: HandlerCall, trace: str | None
+) -> AbstractContextManager[SpanUpdater]:
+    return continue_trace(trace, "landed.handle", handler=handler.name, **call.span)
+
+
+class LoadedTask(Struct, frozen=True):
+    """A task that this worker has claimed, with its handler and argument."""
+
+    claim: claims.Claim
+    handler: Handler
+    call: HandlerCall
+    claimed_ms: float
+    """The monotonic time at which it was loaded."""
+    build_call: Callable[[], HandlerCall]
+    """Decodes the argument again."""
+    locked_until_ms: float = 0.0
+    """Until this monotonic time, a statement of a disconnected attempt may keep the task's row locked."""
+    scope: AttemptScope | None = None
+    """The scope of its attempt, once that has begun."""
+
+    @property
+    def row(self) -> tasks.TaskRow:
+        """The task as it was claimed."""
+        return self.claim.row
+
+    @property
+    def is_atomic(self) -> bool:
+        """Whether its function runs in Landed's transaction."""
+        return not isinstance(self.handler.function, NonAtomicHandler)
+
+    def describe_attempt(self, *, is_batch: bool = False) -> Attempt:
+        """Return the ``Attempt`` that describes this task, or the batch that contains it."""
+        return Attempt(
+            kind=cast("AttemptKind", self.row.kind),
+            function=self.handler.name,
+            key=None if is_batch else self.call.key,
+            number=self.row.attempts + 1,
+            tenant=self.call.cause.tenant,
+        )
+
+    def traced(self, batch: Sequence[LoadedTask]) -> AbstractContextManager[SpanUpdater]:
+        """Return a context manager that records the handler's call for ``batch`` as a tracing span."""
+        if self.handler.limits.batch is None:
+            return _trace_call(self.handler, self.call, self.row.traceparent)
+        traces = (task.row.traceparent for task in batch)
+        return link_traces(traces, "landed.batch", handler=self.handler.name, size=len(batch))
