@@ -101,7 +101,7 @@ def test_json_formatting_never_changes_an_events_fingerprint(document):
     ("floor", "occurred", "is_beyond"),
     [(None, 1, False), (10, 9, True), (10, 10, False), (10, None, False)],
 )
-def test_an_event_is_too_old_to_deduplicate_only_if_its_time_is_before_the_retention_cutoff(
+def test_an_event_is_too_old_only_if_its_time_is_before_the_floor_of_max_event_age(
     floor, occurred, is_beyond
 ):
     assert is_too_old(event(occurred_us=occurred), floor) is is_beyond

@@ -105,7 +105,7 @@ async def test_three_crashing_workers_run_each_cron_tick_once_across_a_daylight_
 
 @on_sqlite
 @pytest.mark.parametrize(("run_missed", "count"), [(False, 1), (True, 120), (None, 120)])
-async def test_catch_up_decides_whether_a_cron_job_runs_the_latest_or_all_missed_ticks(
+async def test_run_missed_decides_whether_a_cron_job_runs_the_latest_or_all_missed_ticks(
     app_db, run_missed, count
 ):
     app = SampleApp(app_db)

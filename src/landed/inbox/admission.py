@@ -229,7 +229,7 @@ class DeliveryVerifier:
         rejection instead if the event is older than its source allows.
         """
         if is_too_old(event, source_config.age_floor_us(self.now_us())):
-            return beyond_retention(source_config.name)
+            return reject_old_event(source_config.name)
         event = replace(event, headers=headers_to_store(delivery.headers, source_config))
         routes = routes_of(self.registry, source_config.name)
         arrival = new_receipt(event, source_config, verified, routes, self.forms)
@@ -241,12 +241,12 @@ class DeliveryVerifier:
         )
 
 
-def beyond_retention(source: str) -> RejectedDelivery:
-    """Return the 400 rejection for an event that is too old to be checked for duplicates."""
+def reject_old_event(source: str) -> RejectedDelivery:
+    """Return the 400 rejection for an event that is older than its source's ``max_event_age``."""
     return RejectedDelivery(
         status=400,
-        reason="beyond_retention",
-        detail=f"The event is older than the retention boundary of {source}.",
+        reason="event_too_old",
+        detail=f"The event is older than the max_event_age of {source}.",
     )
 
 

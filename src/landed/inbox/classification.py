@@ -115,9 +115,6 @@ class QuarantineReason(StrEnum):
     UNSUPPORTED_SCHEMA_VERSION = "unsupported_schema_version"
     SCHEMA_INVALID = "schema_invalid"
     AMBIGUOUS_JSON = "ambiguous_json"
-    HANDLER_POISON = "handler_poison"
-    EFFECT_PAYLOAD_CONFLICT = "effect_payload_conflict"
-    ORDER_CONFLICT = "order_conflict"
     POLICY_HOLD = "policy_hold"
 
 
@@ -187,8 +184,8 @@ def is_ignored(type: str, patterns: frozenset[str]) -> bool:
 def is_too_old(event: DeliveredEvent, floor_us: int | None) -> bool:
     """Return whether an event occurred before ``floor_us``, in microseconds since 1970.
 
-    Such an event is too old to be checked for duplicates. Returns ``False`` if the event has no
-    time or ``floor_us`` is ``None``. See rule H40 in docs/development/rules.
+    The floor follows from the source's ``max_event_age`` (rule H40). Returns ``False`` if the event
+    has no time or ``floor_us`` is ``None``.
     """
     return floor_us is not None and event.occurred_us is not None and event.occurred_us < floor_us
 

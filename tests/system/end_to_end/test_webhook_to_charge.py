@@ -202,7 +202,7 @@ async def test_a_redelivered_webhook_is_a_duplicate_within_max_event_age_and_get
         for event in ("e1", "e0"):
             rejected = await service.invoice(event, time=old)
             assert rejected.status_code == 400
-            assert rejected.json()["type"] == "urn:landed:problem:beyond_retention"
+            assert rejected.json()["type"] == "urn:landed:problem:event_too_old"
         await service.work()
         await is_done_once(service)
         receiver = httpx.ASGITransport(await service.landed.intake.app())
@@ -211,7 +211,7 @@ async def test_a_redelivered_webhook_is_a_duplicate_within_max_event_age_and_get
         assert published["replay_floor_us"] > datetime.fromisoformat(old).timestamp() * 1e6
 
 
-async def test_an_event_redelivered_after_retention_deleted_its_receipt_is_rejected_and_not_charged(
+async def test_an_event_redelivered_after_max_event_age_is_rejected_and_not_charged(
     app_db: AppDb, bank: FaultyApi, bus: Path, monkeypatch: pytest.MonkeyPatch
 ):
     day, wall_ms = timedelta(days=1), SystemClock.wall_ms
@@ -230,7 +230,7 @@ async def test_an_event_redelivered_after_retention_deleted_its_receipt_is_rejec
         two_days_ms = 2 * day // timedelta(milliseconds=1)
         monkeypatch.setattr(SystemClock, "wall_ms", lambda self: wall_ms(self) + two_days_ms)
         rejected = await service.invoice("e1", time=old)
-        assert (rejected.status_code, rejected.json()["code"]) == (400, "beyond_retention")
+        assert (rejected.status_code, rejected.json()["code"]) == (400, "event_too_old")
         await service.work()
         assert (bank.effects, service.count(bills)) == (1, 1)
         service.check()

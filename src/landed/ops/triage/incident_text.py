@@ -29,7 +29,6 @@ from landed.effects.rules.states import DEFERRED, TERMINAL, EffectReason, Effect
 from landed.effects.store.next_step import UNRESOLVED, NextStep, actions_of, is_stopped, next_step
 from landed.effects.store.records import EFFECT, EffectView, views
 from landed.effects.store.restores import may_have_lost_retry
-from landed.inbox.classification import QuarantineReason
 from landed.inbox.quarantine import newest_conflict
 from landed.inbox.receipts import RECEIPT
 from landed.ops.triage import unknown_requests
@@ -575,9 +574,9 @@ KIND_OF: Final[Mapping[str, str]] = {
     unknown_requests.KIND: unknown_requests.KIND,
     "duplicate": "duplicate",
     "rejected": "rejected",
-    QuarantineReason.HANDLER_POISON.value: "failing",
-    QuarantineReason.EFFECT_PAYLOAD_CONFLICT.value: "failing",
-    QuarantineReason.ORDER_CONFLICT.value: "failing",
+    "handler_poison": "failing",
+    "effect_payload_conflict": "failing",
+    "order_conflict": "failing",
     STILL_FAILING: "failing",
     OVERDUE: OVERDUE,
     NEVER_FINISHES: NEVER_FINISHES,
