@@ -138,6 +138,18 @@ async def opened(db: AppDb) -> AsyncIterator[Shop]:
             yield shop
 
 
+async def test_later_adds_nothing_after_retention_has_deleted_a_confirmed_effect(app_db):
+    async with opened(app_db) as shop:
+        assert shop.enqueue(shop.pay.later, "ok", 5).created
+        await shop.wait(0)
+        assert (await shop.pay.get("ok")).arguments == {"key": "ok", "amount": 5}
+        await shop.wait(15)
+        assert (await shop.pay.get("ok")).arguments == {}, "retention has deleted the effect"
+        assert not shop.enqueue(shop.pay.later, "ok", 5).created
+        await shop.wait(1)
+        assert shop.executed == [("effect", "ok"), ("done", "ok")]
+
+
 KEYS = ("ok1", "ok2", "ok3", "bad", "lost")
 
 

@@ -1,4 +1,4 @@
-"""Retention erases only completed, expired data, and duplicates are still detected."""
+"""Retention deletes only finished work. test_bounded_storage.py checks that its keys stay used."""
 
 from __future__ import annotations
 

@@ -4,9 +4,9 @@ A command comes from ``Store.execute`` (store.py) to ``CommandExecutor.execute``
 ``SafeLoop.execute`` (log/commands/loop.py), which performs every write of a command.
 
 A command has one more target than its caller names: its *receipt*, an aggregate whose id is derived
-from the idempotency key. The receipt is the specification's index of requests, made permanent and
-committed in the same write as the events. It has version numbers instead of a response, and a retry
-replays each aggregate to its version.
+from the idempotency key. The receipt commits in the same write as the events, and is permanent. So
+a key never expires, although ``SafeLoop`` alone recognizes a retry only within its window. The receipt
+has version numbers instead of a response, and a retry replays each aggregate to its version.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Storage of receipts and feed cursors.
+"""Storage of received events: receipts, their tasks and order, conflicts, and feed cursors.
 
 A receipt is the durable record that an event was received. Receipts are stored in groups, so that
 concurrent requests share one transaction. The number of statements does not depend on the group's

@@ -4,6 +4,9 @@ Start reading at ``Receiver.receive``. ``asgi.py`` reads the request before it, 
 response afterwards. ``admission.py`` verifies, parses and classifies, and ``receipts.py`` stores
 each receipt with its tasks, which a worker then runs.
 
+Flask, Django and ``Source.receive_sync`` enter at ``Receiver.receive_sync`` instead. It takes the
+same steps, but stores each delivery in a transaction of its own or in the caller's.
+
 An acknowledgement means that the event is stored durably. It does not mean that a handler has run.
 """
 
@@ -688,8 +691,7 @@ def receive_in_transaction(
 ) -> DeliveryResponse:
     """Verify a webhook request, and store its events in the caller's transaction.
 
-    The caller must commit. The transaction is set to flush to disk on commit, so that the events
-    survive a crash.
+    This is for the test harness, which has no ``Receiver``. The caller must commit.
     """
     verifier = DeliveryVerifier(registry=registry, now_us=db.context.wall_us)
     admitted = verifier.admit(Delivery(headers=headers, body=body), source)

@@ -4,8 +4,9 @@ Start reading at ``AttemptRunner.run``. Before it, ``Executor.load`` has committ
 attempt for each claimed effect. ``Effect.attempt`` calls the function, and classifies its requests
 with ``rules/outcomes.py``. ``store/attempts.py`` then stores the outcome and the next state.
 
-The reconciler enters at ``AttemptRunner.resend``. Nothing else calls an effect's function, so every
-attempt sends the effect's original idempotency key.
+The reconciler enters at ``AttemptRunner.resend``, which also calls ``run``. So every attempt sends
+the effect's original idempotency key. If the process dies before the outcome is stored,
+``AttemptRecovery`` (reconciler.py) marks the attempt as unknown shortly after its deadline.
 """
 
 from __future__ import annotations
@@ -210,7 +211,7 @@ class AttemptRunner:
                     begun, attempt.contract, call, on_write, started_ms=attempt.started_ms
                 )
         except BaseException:
-            # The worker is stopping. The attempt stays open and is recovered later.
+            # The worker is stopping. The attempt stays open until AttemptRecovery ends it.
             attempt.slot.release(None)
             raise
         self.running_calls.pop(begun.effect.effect_id, None)
@@ -239,6 +240,7 @@ class AttemptRunner:
         headers = headers_of(begun, contract)
         self._worker_context.crash_point("before_request")
         try:
+            # Only a backstop. Effect.attempt times out first, and classifies what was sent.
             async with asyncio.timeout(left_s):
                 outcome = await call(headers=headers, deadline=deadline)
         except TimeoutError:
