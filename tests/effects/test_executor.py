@@ -164,7 +164,7 @@ async def test_crash_recovery_rechecks_that_an_attempt_is_overdue_before_abandon
         effect_id = acme.ask("k1")
         app_db.call(work_records.begun, effect_id, acme.contract)
         monkeypatch.setattr(ending, "find_overdue", lambda *_args, **_more: [effect_id])
-        assert await acme.rescuer.run_once() == 0
+        assert await acme.recovery.run_once() == 0
         assert acme.see(effect_id).state is EffectState.SENDING
 
 
@@ -243,7 +243,7 @@ async def test_a_success_confirms_an_effect_even_if_its_attempt_was_abandoned_an
         ids = acme.enqueue_many("ab")
         made = await acme.executor.take(2)
         acme.outdate(ids[0])
-        await acme.rescuer.run_once()
+        await acme.recovery.run_once()
         await asyncio.gather(*map(acme.executor.work, made))
         assert {effect.state for effect in seen(acme, ids)} == {EffectState.CONFIRMED}
         assert acme.attempts(ids[0])[0].late_outcome == "success"

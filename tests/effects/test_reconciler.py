@@ -27,7 +27,7 @@ async def test_without_key_or_lookup_the_effect_stays_unknown_and_opens_an_incid
             for _ in range(25):
                 await acme.reconciler.run_once()
                 await acme.executor.run_once()
-                await acme.rescuer.run_once()
+                await acme.recovery.run_once()
                 app_db.call(claims.move, effect_id, queue="reconcile:acme", delay_us=0)
             assert acme.see(effect_id).state is EffectState.UNKNOWN
             assert acme.reviews() == [("unknown_outcome", "warning")]

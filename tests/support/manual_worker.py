@@ -82,7 +82,7 @@ class Acme:
         return Reconciler(self.worker_context, work_records.API, self.hosts)
 
     @property
-    def rescuer(self) -> AttemptRecovery:
+    def recovery(self) -> AttemptRecovery:
         return AttemptRecovery(self.worker_context)
 
     @property

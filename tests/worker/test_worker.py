@@ -85,7 +85,7 @@ async def test_worker_queues_are_selected_by_name_or_by_kind(app_db):
             select_loops(loops, ["efect"])
 
 
-# --- Delays and deadlines ---
+# --- Delays ---
 
 
 def test_the_delay_between_effect_status_lookups_grows_with_jitter_up_to_a_cap(app_db):

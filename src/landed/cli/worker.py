@@ -70,7 +70,7 @@ def worker(
             envvar="LANDED_QUEUES",
             help=(
                 "A comma-separated list of queues: inbox, handle, publish, alert, effect, reconcile, "
-                "rescue, housekeeping, projection. effect:NAME selects one API's effects. Default: "
+                "recovery, housekeeping, projection. effect:NAME selects one API's effects. Default: "
                 "all."
             ),
         ),
