@@ -17,7 +17,6 @@ from sqlalchemy.orm import Session, sessionmaker
 from landed import ConfigurationError, Key, Landed
 from landed.aggregates import Store
 from landed.db import migrations
-from landed.db import migrations as meta
 from landed.db.connection import AppContext
 from landed.db.engines import open_engine
 from landed.idempotency.records import KeyedOperation, tombstone
@@ -39,12 +38,12 @@ def empty_url(request, tmp_path):
 
 _START = """
 import sys
-from landed.db import migrations as meta
+from landed.db import migrations
 from landed.db.connection import AppContext
 from landed.db.engines import open_engine
 sys.stdout.write("ready\\n"); sys.stdout.flush()
 sys.stdin.readline()
-meta.prepare(open_engine(sys.argv[1]), AppContext("tests", b"a key"))
+migrations.prepare_database(open_engine(sys.argv[1]), AppContext("tests", b"a key"))
 """
 
 
@@ -116,7 +115,7 @@ def test_tables_that_another_user_planted_in_the_search_path_are_never_touched(e
     with engine.begin() as conn:
         for name in planted:
             conn.exec_driver_sql(f"CREATE TABLE public.{name} (only_here text)")
-    meta.prepare_database(engine, CONTEXT)
+    migrations.prepare_database(engine, CONTEXT)
     with engine.begin() as conn:
         work_records.confirmed(CONTEXT.on(conn), "k")
         create_tables(conn)
@@ -129,14 +128,16 @@ def test_tables_that_another_user_planted_in_the_search_path_are_never_touched(e
 
 def test_startup_fails_if_the_database_belongs_to_another_application_name(app_db):
     with pytest.raises(ConfigurationError, match="belongs to the application 'tests'"):
-        meta.prepare_database(app_db.engine, AppContext("renamed", app_db.app_context.digest_key))
+        migrations.prepare_database(
+            app_db.engine, AppContext("renamed", app_db.app_context.digest_key)
+        )
 
 
 def test_startup_fails_if_the_secret_hashing_key_is_not_the_one_the_database_was_set_up_with(
     app_db,
 ):
     with pytest.raises(ConfigurationError, match="digest key"):
-        meta.prepare_database(app_db.engine, AppContext("tests", b"lost and made anew"))
+        migrations.prepare_database(app_db.engine, AppContext("tests", b"lost and made anew"))
 
 
 @pytest.mark.parametrize(

@@ -78,6 +78,21 @@ def slow(order: int):
         stopped.set()
 
 
+def die_at_own_commit(*, is_committed):
+    """Kill the process at the running handler's commit, and not at one of the dispatcher's."""
+    own = connection.connection
+    commit = adapter._OwnedConnection.commit
+
+    def commit_or_die(self):
+        if self.real is not own:
+            return commit(self)
+        if is_committed:
+            own.commit()
+        return die()
+
+    adapter._OwnedConnection.commit = commit_or_die
+
+
 def is_first_time(name):
     with suppress(FileExistsError):
         Path(os.environ["SCRATCH"], name).touch(exist_ok=False)
@@ -127,6 +142,6 @@ def trial(event):
         case "kill_in_handler" if is_first_time(how):
             die()
         case "kill_before_commit" if is_first_time(how):
-            adapter._OwnedConnection.commit = lambda _: die()
+            die_at_own_commit(is_committed=False)
         case "kill_after_commit" if is_first_time(how):
-            adapter._OwnedConnection.commit = lambda self: (self.real.commit(), die())
+            die_at_own_commit(is_committed=True)
