@@ -386,6 +386,19 @@ async def test_a_projection_that_no_worker_updates_for_a_minute_reports_lag_and_
         assert (lag_s(), release.problems()) == (0, [])
 
 
+@on_sqlite
+async def test_a_projection_that_had_caught_up_reports_lag_once_it_stops_at_an_event(
+    app_db, capsys
+):
+    async with Release(app_db) as release:
+        await release.work()
+        release.before = lambda *_: 1 / 0
+        await release.do(move, "a", 1)
+        await release.work()
+        assert run(["projection", "list", "--database", app_db.url, "--json"]) == 0
+        assert json.loads(capsys.readouterr().out)[0]["lag_s"] > 0
+
+
 @on_postgres
 async def test_waiting_for_a_projection_does_not_succeed_while_an_open_transaction_delays_the_feed(
     app_db,

@@ -1,5 +1,6 @@
 """Landed in a Flask application with Flask-SQLAlchemy: what the differential test does not cover."""
 
+import asyncio
 import base64
 import json
 import re
@@ -341,6 +342,20 @@ def test_a_query_in_the_app_factory_does_not_prevent_registering_jobs_or_forking
         shop.db.session.commit()
     shop.run("worker --once")
     assert shop.rows() == ["late"]
+
+
+def test_an_around_hook_of_a_job_runs_in_the_application_context(new_shop, tmp_path):
+    shop, seen = new_shop(wal_url(tmp_path / "shop.db")), []
+    shop.add_route_with_job()
+
+    @shop.landed.around
+    def hook(attempt):
+        seen.append(flask.has_app_context() and current_app.name)
+        yield
+
+    assert shop.create_app().test_client().post("/orders/a", headers=KEY).status_code == 200
+    asyncio.run(shop.landed.worker().run_until_idle())  # the command has a context of its own
+    assert (seen, shop.rows()) == (["shop"], ["a", "thanked a"])
 
 
 # --- Application factories and migrations -------------------------------------------------------

@@ -125,6 +125,20 @@ async def test_in_a_rolling_deploy_the_old_release_enqueues_events_for_the_new_r
         assert new.notes() == ["1"]
 
 
+@pytest.mark.parametrize("new_name", ["apply", "record"])  # before and after "handle"
+async def test_a_process_without_a_renamed_handler_enqueues_events_under_its_new_name(
+    app_db, new_name
+):
+    first, renaming, current = (Shop(app_db) for _ in range(3))
+    first.on("refunded")
+    renaming.on("refunded", name=new_name, aliases=["handle"])
+    current.on("refunded", name=new_name)
+    async with first, renaming, current, Shop(app_db, ignore="*") as receiver:
+        await receiver.send("1", "refunded", {})
+        await current.work()
+        assert current.notes() == ["1"]
+
+
 async def test_events_for_a_deleted_handler_open_incidents_until_remove_handler_is_run(app_db):
     old, new = Shop(app_db), Shop(app_db, ignore="refunded")
     old.on("refunded")

@@ -9,8 +9,11 @@ from pathlib import Path
 from uuid import UUID
 
 import pytest
-from sqlalchemy import text
+from sqlalchemy import create_engine, text
+from sqlalchemy.orm import Session
+from sqlalchemy.pool import NullPool
 
+from landed import Landed
 from landed._internal.clock import SystemClock
 from landed._internal.errors import ConfigurationError
 from landed.db.engines import open_engine
@@ -19,6 +22,7 @@ from landed.log.client.embedded import EmbeddedLog
 from landed.log.ids import AggregateKey
 from landed.log.limits import Limits
 from landed.log.storage.sqlite import SqliteStore, open_sqlite
+from tests.support.databases import AppDb, on_sqlite
 from tests.support.transactions import transact
 
 KEY = AggregateKey(UUID(int=1), UUID(int=2), UUID(int=3))
@@ -79,6 +83,24 @@ def test_a_forked_child_does_not_use_the_parents_connections(tmp_path: Path) -> 
     assert "this Landed application in a forked child" in reported
     transact(engine, lambda conn: conn.execute(text("INSERT INTO t VALUES (1)")))
     engine.dispose()
+
+
+@on_sqlite
+def test_an_application_that_has_only_started_can_use_sqlite_in_a_forked_child(
+    app_db: AppDb,
+) -> None:
+    """Servers load the application, and then fork."""
+    landed = Landed("tests", create_engine(app_db.url, poolclass=NullPool))
+
+    @landed.job(key="{order}")
+    def ship(db: Session, order: int) -> None: ...
+
+    app_db.engine.dispose()
+    asyncio.run(landed.start())
+    try:
+        assert in_child(lambda: ship.get_sync(1)) == "done"
+    finally:
+        asyncio.run(landed.close())
 
 
 def test_closing_an_embedded_log_in_a_forked_child_is_a_no_op(tmp_path: Path) -> None:

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import base64
+import re
 from collections import Counter
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from datetime import timedelta
 from functools import partial
+from itertools import count
 from types import SimpleNamespace
 from typing import Any
 
@@ -190,6 +192,26 @@ async def test_resolving_an_incident_group_skips_an_effect_added_after_the_opera
         assert [one["subject"] for one in await shop.incidents()] == ["order/2"]
 
 
+async def test_resolving_an_incident_group_skips_an_effect_that_moved_there_after_it_was_viewed(
+    app_db: AppDb,
+) -> None:
+    old, shop = Shop(app_db.url), Shop(app_db.url)
+    old.charge.lookup(lambda api, order: 1 / 0)
+    async with old.running():
+        await old.send(1)
+        while not await old.incidents():
+            app_db.make_due()
+            await old.work()
+    async with shop.running():  # without the lookup, only an operator can resolve it
+        await shop.send(2)
+        (seen,) = [one for one in await shop.incidents() if one["subject"] == "order/2"]
+        app_db.make_due()
+        await shop.work()
+        assert [one["count"] for one in await shop.incidents()] == [2]
+        await shop.resolve(seen, "mark-succeeded", no_approver=True)
+        assert [one["subject"] for one in await shop.incidents()] == ["order/1"]
+
+
 async def test_a_redelivery_with_a_changed_payload_is_handled_only_if_the_operator_has_seen_that_payload(
     app_db: AppDb,
 ) -> None:
@@ -280,6 +302,21 @@ def add_failing_functions(shop: Shop, failures: int) -> Callable[[], None]:
 async def timelines(shop: Shop) -> list[list[Json]]:
     items = (await shop.request("activity"))["items"]
     return [(await shop.request(f"activity/{item['id']}"))["timeline"] for item in items]
+
+
+async def test_a_timeline_keeps_the_first_failed_attempt_and_the_newest_ones(app_db: AppDb) -> None:
+    shop, calls = Shop(app_db.url), count(1)
+
+    @shop.landed.job(retries=22, backoff=0)
+    def pack(db: Session) -> None:
+        raise LookupError(f"call {next(calls)}")
+
+    async with shop.running():
+        with shop.sessions.begin() as db:
+            pack.later(db)
+        await shop.work()
+        (timeline,) = await timelines(shop)
+    assert set(map(int, re.findall(r"call (\d+)", str(timeline)))) == {1, *range(5, 24)}
 
 
 async def test_stored_tracebacks_are_encrypted_cleared_by_erase_and_deleted_by_retention(

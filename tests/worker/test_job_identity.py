@@ -142,6 +142,24 @@ async def test_replaying_an_event_repeats_no_job_or_message(app_db: AppDb, drive
         assert await shop.replay() == ["b", "message"]
 
 
+@on_sqlite
+async def test_the_keys_of_a_handlers_jobs_match_their_pinned_values(app_db: AppDb):
+    """If a release derived other keys, its replays would repeat the jobs of earlier events."""
+    shop, keys = Shop(app_db), []
+    shop.items = list
+
+    @shop.landed.job
+    def remind(db: Session) -> None: ...
+
+    @shop.stripe.on("paid")
+    def enqueue(event: ReceivedEvent, db: Session) -> None:
+        keys.extend(remind.later(db).key for _ in range(2))
+
+    async with shop:
+        await shop.handle()
+    assert keys == ["job_d2e90d41b4c0422e9812a1ef34ad0dd8", "job_8559a4408ef84695bf1d20ff01c3f8ef"]
+
+
 @on_postgres
 async def test_replaying_an_event_repeats_no_effect_without_a_key(app_db: AppDb):
     shop, products = Shop(app_db), [7, 7]
@@ -258,6 +276,28 @@ async def test_replaying_an_event_keeps_work_that_the_handler_cancels_and_enqueu
             assert states == ["cancelled"] * (len(jobs) - 1) + ["pending"]
         listed = await shop.incidents()
         assert (len(jobs), len(listed)) == ((5, 0) if has_same_arguments else (4, 1))
+
+
+@on_sqlite
+async def test_a_dry_run_reports_the_job_that_would_replace_a_cancelled_one(app_db: AppDb):
+    shop, jobs = Shop(app_db), []
+    shop.items = list
+
+    @shop.landed.job
+    def remind(db: Session) -> None: ...
+
+    @shop.stripe.on("paid")
+    def postpone(event: ReceivedEvent, db: Session) -> None:
+        if jobs:
+            remind.cancel(db, jobs[0])
+        jobs.append(remind.options(after=DAY).later(db))
+
+    async with shop:
+        await shop.handle()
+        assert (await shop.replay(""))["tasks"] == [
+            f"would cancel remind/{jobs[0].key}",
+            "new remind, in place of one that is cancelled",
+        ]
 
 
 @on_postgres

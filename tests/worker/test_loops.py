@@ -74,6 +74,23 @@ async def test_a_stopping_worker_cancels_a_loop_iteration_that_outlasts_the_grac
     assert asyncio.get_running_loop().time() - started_s == pytest.approx(6)
 
 
+async def test_a_cancelled_worker_waits_until_its_loop_iteration_has_cleaned_up():
+    cleaned = asyncio.Event()
+
+    class Hanging(Scripted):
+        async def run_once(self) -> int:
+            try:
+                await asyncio.Event().wait()
+            finally:
+                await asyncio.sleep(1)
+                cleaned.set()
+            return 1
+
+    with pytest.raises(TimeoutError):
+        await asyncio.wait_for(run_for(60, Hanging(), WorkerRun()), 5)
+    assert cleaned.is_set()
+
+
 async def test_the_first_worker_wakeup_is_immediate_and_later_wakeups_are_debounced():
     signal = Signal()
     first = signal.next

@@ -3,17 +3,19 @@
 from __future__ import annotations
 
 import asyncio
+import sqlite3
 import threading
 from datetime import timedelta
 
 import pytest
 from fastapi import FastAPI
+from sqlalchemy import create_engine, make_url
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
 
 from landed import ConfigurationError, Landed
 from landed.fastapi import install
-from tests.support.sample_app import note, until
+from tests.support.sample_app import note, notes, until
 from tests.worker.test_non_atomic import Shop
 from tests.worker.test_transactions import EACH_WAY
 from tests.worker.virtual_time import Fleet
@@ -183,6 +185,47 @@ async def test_an_atomic_job_that_is_cut_off_is_rolled_back_and_can_run_again_at
         release.set()
         assert (await job.get(1)).failures == 0
     assert app.notes() == ["enqueued", "enqueued", "run 1", "run 2"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
+async def test_a_job_that_is_cut_off_cannot_commit_on_a_connection_from_the_applications_creator(
+    app_db,
+):
+    path = make_url(app_db.url).database
+    engine = create_engine(
+        app_db.url, creator=lambda: sqlite3.connect(path, check_same_thread=False)
+    )
+    notes.metadata.create_all(engine)
+    landed = Landed("tests", engine)
+    started, release, ended = threading.Event(), threading.Event(), threading.Event()
+
+    @landed.around
+    def watch(attempt):
+        try:
+            yield
+        finally:
+            ended.set()
+
+    @landed.job
+    def write(db: Session) -> None:
+        started.set()
+        release.wait(60)
+        db.execute(note("late"))
+
+    await landed.start()
+    with Session(engine) as db, db.begin():
+        write.later(db)
+    worker = landed.worker(grace=0)
+    running = asyncio.create_task(worker.run())
+    await until(started.is_set)
+    worker.stop()
+    await running
+    release.set()
+    await until(ended.is_set)
+    await landed.close()
+    engine.dispose()
+    assert app_db.count(notes) == 0
 
 
 @pytest.mark.parametrize(

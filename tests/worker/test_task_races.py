@@ -19,7 +19,7 @@ from landed.worker.store import claims
 from tests.support import work_records
 from tests.support.databases import AppDb, on_postgres
 from tests.support.internals import RetryTransactionError
-from tests.support.sample_app import until
+from tests.support.sample_app import SampleApp, until
 from tests.worker.test_dispatcher import scalar
 
 pytestmark = on_postgres
@@ -128,3 +128,51 @@ async def test_a_debounced_job_enqueued_during_a_run_still_runs_if_a_worker_with
         await running
         await shop.runner.run_once()
         assert shop.runs == [7, 7]
+
+
+async def test_a_failed_job_waits_for_its_backoff_although_another_worker_has_claimed_it_meanwhile(
+    app_db: AppDb,
+):
+    app, runs, taken = SampleApp(app_db), [], []
+
+    @app.landed.around
+    def lose_lease(attempt):
+        try:
+            yield
+        finally:  # after the rollback, and before the failure is stored
+            taken.extend(take_over(app_db))
+
+    @app.landed.job(backoff=timedelta(hours=1))
+    def ship(db: Session) -> None:
+        runs.append(1)
+        raise ValueError
+
+    async with app:
+        job = app.enqueue(ship)
+        await app.work()
+        assert len(taken) == 1
+        (runner,) = [loop for loop in app.landed.worker().loops if loop.name == "handle"]
+        for item in await runner.load(taken):
+            await runner.work(item)
+        assert (runs, (await ship.get(job)).failures) == ([1], 1)
+
+
+async def test_a_job_that_keeps_losing_conflicts_is_retried_without_using_up_an_attempt(
+    app_db: AppDb,
+):
+    app, has_conflict = SampleApp(app_db), True
+
+    @app.landed.job(retries=0)
+    def ship(db: Session) -> None:
+        if has_conflict:
+            db.execute(text("DO $$ BEGIN RAISE serialization_failure; END $$"))
+
+    async with app:
+        job = app.enqueue(ship)
+        (runner,) = [loop for loop in app.landed.worker().loops if loop.name == "handle"]
+        await runner.run_once()
+        status = await ship.get(job)
+        assert (status.state, status.failures) == ("pending", 0)
+        has_conflict = False
+        await app.retry()
+        assert (await ship.get(job)).state == "done"

@@ -9,7 +9,7 @@ from datetime import UTC, datetime, timedelta
 import httpx
 import pytest
 from prometheus_client import CollectorRegistry
-from sqlalchemy import select, update
+from sqlalchemy import event, select, update
 from sqlalchemy.orm import Session
 
 from landed import Api, NotFound, NotReplaceableError, Operator, ReceivedEvent
@@ -296,6 +296,64 @@ async def test_a_cron_job_that_reruns_ticks_lost_in_a_restore_does_not_repeat_it
         assert shop.incidents() == {"unknown_outcome": 1}
 
 
+@ON_SQLITE
+async def test_after_a_restore_a_worker_with_an_old_cron_expression_makes_no_other_skip_a_tick(
+    database, provider
+):
+    start, ticks = datetime.fromtimestamp(now(), UTC), []
+
+    def create(cron):
+        shop = Shop(database.url, provider)
+
+        @shop.landed.job(cron=cron)
+        def sweep(db: Session):
+            ticks.append(1)
+
+        return shop
+
+    async def schedule_at(worker, hours):
+        scheduler = next(loop for loop in worker.loops if loop.name == "cron")
+        scheduler.now = lambda: start + timedelta(hours=hours)
+        await worker.run_until_idle()
+
+    await lose(database, provider)
+    command(database.url, "--yes")
+    other_month = start.month % 12 + 1
+    async with create(f"0 0 15 {other_month} *") as old, create("0 * * * *") as new:
+        workers = old.landed.worker(), new.landed.worker()
+        for hours in (0, 1):
+            for worker in workers:
+                await schedule_at(worker, hours)
+    assert ticks == [1]
+
+
+@ON_SQLITE
+async def test_a_delayed_effect_of_a_repeated_job_is_sent_if_it_was_not_due_before_the_restore(
+    database, provider
+):
+    def create(**options):
+        shop = Shop(database.url, provider, **options)
+
+        @shop.landed.job
+        def invite(db: Session):
+            shop.mail.options(after=timedelta(hours=5)).later(db, "a", "a")
+
+        shop.invite = invite
+        return shop
+
+    async with create(hours_ago=1) as shop:
+        await shop.transact(shop.invite.later)
+        backup = database.back_up()
+        await shop.work()
+    database.restore(backup)
+    command(database.url, "--yes")
+    for hours_ago in (0, -6):
+        async with create(hours_ago=hours_ago) as shop:
+            await shop.work()
+            assert shop.incidents() == {}
+    assert provider.executed == {("mail", "a"): 1}
+
+
 async def test_fence_versions_assigned_after_a_restore_exceed_those_already_sent(
     database, provider
 ):
@@ -339,6 +397,25 @@ async def test_a_copied_sqlite_file_is_treated_as_a_restore_only_if_it_has_unfin
     copy = shutil.copy(database.back_up(), database.folder / "copy.db")
     async with Shop(f"sqlite:///{copy}", provider) as shop:
         assert shop.incidents()["database_restored"] == has_open_work
+
+
+@ON_SQLITE
+async def test_a_restore_is_still_detected_after_a_startup_that_failed_to_commit(
+    database, provider
+):
+    def fail(conn):
+        if conn.scalar(select(tables.incidents.c.kind)):
+            raise OSError("the disk is full")
+
+    await lose(database, provider)
+    failing = Shop(database.url, provider)
+    event.listen(failing.landed.runtime.engine, "commit", fail)
+    with pytest.raises(OSError, match="the disk is full"):
+        await failing.landed.start()
+    await failing.__aexit__()
+    async with Shop(database.url, provider) as shop:
+        await shop.work()
+        assert (shop.incidents()["database_restored"], provider.twice()) == (1, [])
 
 
 @ON_SQLITE
