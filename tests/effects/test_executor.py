@@ -17,6 +17,7 @@ from landed.effects.loops.executor import Executor
 from landed.effects.rules.states import Ambiguous, EffectState, InFlight, NotExecuted, Success
 from landed.effects.store import attempts as ending
 from landed.effects.store.records import effect_queue
+from landed.worker.store import claims
 from tests.support import manual_worker, work_records
 from tests.support.databases import on_postgres
 from tests.support.fake_api import fake_apis
@@ -113,6 +114,44 @@ async def test_an_attempt_sends_nothing_if_the_commit_that_starts_it_has_an_unkn
             await until(lambda: acme.see(effect_id).state is not EffectState.SENDING)
             assert acme.see(effect_id).state is EffectState.RETRY, "it is known to be unsent"
             assert far.requests == []
+            assert (await acme.settle(effect_id)).state is EffectState.CONFIRMED
+            assert far.effects == 1
+
+
+async def test_a_start_that_was_rolled_back_unnoticed_does_not_end_another_workers_attempt(
+    app_db, monkeypatch
+):
+    real = Database.transact
+
+    async def transact(database, work, **options):
+        if "Executor.load" not in getattr(work, "__qualname__", ""):
+            return await real(database, work, **options)
+
+        def roll_back(db):
+            work(db)
+            raise LookupError
+
+        monkeypatch.undo()
+        with pytest.raises(LookupError):
+            await real(database, roll_back)
+        app_db.call(claims.move, effect_id, queue=effect_queue(work_records.API), delay_us=0)
+        others.append(asyncio.create_task(acme.executor.run_once()))
+        await until(lambda: far.requests)
+        others.extend(asyncio.all_tasks())
+        raise StorageError("the connection broke", is_outcome_known=False)
+
+    others = []
+    with fake_apis(has_keys=False, faults=deque(["wait"])) as far:
+        async with manual_worker.acme(app_db, far, contract=work_records.NOTHING) as acme:
+            effect_id = acme.ask("k1")
+            monkeypatch.setattr(Database, "transact", transact)
+            with pytest.raises(StorageError):
+                await acme.executor.run_once()
+            await until(lambda: asyncio.all_tasks() <= set(others))  # its cleanup has ended
+            state = acme.see(effect_id).state
+            far.gate.set()
+            await others[0]
+            assert state is EffectState.SENDING, "a retry would execute it twice"
             assert (await acme.settle(effect_id)).state is EffectState.CONFIRMED
             assert far.effects == 1
 

@@ -6,6 +6,7 @@ import pytest
 from sqlalchemy import select, text, update
 from sqlalchemy.orm import Session
 
+from landed import NotFound
 from landed.effects import Contract, Fence
 from landed.outbox import Delivered
 from tests.effects.test_next_step import Shop
@@ -80,6 +81,33 @@ async def test_a_task_that_kills_its_worker_stops_after_its_retries(app_db, retr
             conn.execute(text("UPDATE landed_tasks SET attempts = :n"), {"n": crashes - 1})
         await shop.work()
         assert (len(calls), len(app_db.incidents())) == (runs, 1 - runs)
+
+
+@on_sqlite
+async def test_a_lookup_that_keeps_killing_its_worker_stops_and_opens_an_incident(app_db):
+    shop, lookups = Shop(app_db), []
+    shop.statuses["/charge/7/0"] = 503
+    charge = shop.effect()
+
+    @charge.lookup
+    def find(api, order: int, revision: int = 0):
+        lookups.append(order)
+        return NotFound()
+
+    async with shop:
+        shop.enqueue(charge, 7)
+        await shop.work()
+        assert await shop.incidents() == []
+        lookups.clear()
+        with app_db.engine.begin() as conn:  # what the killed workers have left
+            conn.execute(update(task_rows).values(expired_leases=10))
+        await shop.retry(2)
+        (incident,) = await shop.incidents()
+        assert (incident["kind"], incident["retries_itself"], lookups) == (
+            "unknown_outcome",
+            False,
+            [],
+        )
 
 
 @on_sqlite

@@ -1,16 +1,20 @@
-"""The circuit breaker stops calls to a host that keeps failing, and probes it."""
+"""A host has a number of slots. The circuit breaker stops calls to one that keeps failing, and probes it."""
 
 from __future__ import annotations
 
+import asyncio
 import random
+from dataclasses import replace
+from uuid import uuid4
 
 import pytest
 
 from landed._internal.instrumentation import ignore_event
-from landed.effects.call.host_limits import HostLimiter
+from landed.effects.call.host_limits import CONCURRENCY, HostLimiter, Slot
 from landed.effects.rules.states import Ambiguous, Success
 from landed.worker.dispatch.context import WorkerSettings
 from tests.support import manual_worker, work_records
+from tests.support.databases import on_sqlite
 
 
 def create_limiter(clock, *, worker_settings=None, on_event=ignore_event):
@@ -51,3 +55,47 @@ def test_the_circuit_breaker_probes_an_api_less_often_if_each_failed_probe_needs
         assert (hosts.paused_for_s() or 0) <= 600
         clock.advance(1)
     assert most / 3 < probes < most
+
+
+@on_sqlite
+@pytest.mark.parametrize(
+    ("ambiguity", "is_probed"), [("manual", False), ("duplicates_tolerated", True)]
+)
+async def test_a_long_outage_lengthens_the_pause_only_if_unknown_outcomes_need_an_operator(
+    app_db, ambiguity, is_probed
+):
+    async def time_out(attempt):
+        sent.append(attempt)
+        return Ambiguous()
+
+    clock, sent = manual_worker.Turned(), []
+    async with manual_worker.acme(
+        app_db,
+        contract=replace(work_records.NOTHING, ambiguity=ambiguity),
+        worker_settings=WorkerSettings(breaker_after=1, breaker_s=10.0, breaker_max_s=40.0),
+        clock=clock,
+        send=time_out,
+    ) as acme:
+        for key, then_s in (("first", 3600), ("probe", 41), ("next probe", 0)):
+            acme.ask(key)
+            await acme.executor.run_once()
+            clock.advance(then_s)
+    assert len(sent) == 2 + is_probed
+
+
+async def test_a_waiting_resend_gets_a_freed_slot_before_a_first_attempt():
+    hosts = create_limiter(manual_worker.Turned())
+    assert hosts.reserve_up_to(100) == CONCURRENCY
+    resend = asyncio.create_task(hosts.reserve_for_resend())
+    await asyncio.sleep(0)
+    hosts.release()
+    assert (hosts.reserve_up_to(1), await resend) == (0, True)
+
+
+async def test_a_call_to_another_host_does_not_raise_the_concurrency_limit_of_the_apis_own():
+    hosts = create_limiter(manual_worker.Turned())
+    assert hosts.reserve_up_to(1) == 1
+    slot = Slot(hosts, uuid4(), 30, None)
+    assert await slot.enter("other.example")
+    slot.release(Success(b"", None, "200"))
+    assert hosts.reserve_up_to(100) == CONCURRENCY

@@ -339,6 +339,23 @@ async def test_an_invalid_effect_option_raises_a_configuration_error_by_startup(
         await start()
 
 
+@on_sqlite
+@pytest.mark.parametrize(
+    ("contract", "options"), [(Contract(), {"order_by": "{user}"}), (Contract(fence=Fence()), {})]
+)
+async def test_an_effect_that_needs_no_fence_header_may_write_through_its_own_client(
+    app: SampleApp, contract: Contract, options: dict[str, Any]
+) -> None:
+    @app.landed.effect(Api("crm", contract=contract), key="{user}", on_unknown="retry", **options)
+    def set_plan(api, user: int):
+        return "sent"
+
+    async with app:
+        app.enqueue(set_plan, 1)
+        await app.work()
+        assert await states(set_plan, "1") == ["confirmed"]
+
+
 async def test_a_parameter_may_have_the_name_of_an_option(app_db: AppDb) -> None:
     app, seen = SampleApp(app_db), []
 

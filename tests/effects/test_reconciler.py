@@ -7,7 +7,7 @@ from dataclasses import replace
 
 import pytest
 
-from landed.effects.rules.states import EffectState, Inconclusive, Present
+from landed.effects.rules.states import Absent, EffectState, Inconclusive, InProgress, Present
 from landed.effects.rules.transitions import OrderPolicy
 from landed.effects.store.records import effect_queue
 from landed.worker.store import claims
@@ -101,6 +101,34 @@ async def test_a_paused_api_gets_lookups_but_no_attempts(app_db):
             assert len(far.lookups) == 1
             assert len(far.requests) == 1
             assert acme.see(effect_id).state is EffectState.UNKNOWN
+
+
+async def test_an_effect_that_a_lookup_finds_in_progress_is_looked_up_again(app_db):
+    answers = [InProgress(), InProgress(), Present(b"ok")]
+
+    async def look(_effect, _contract):
+        return answers.pop(0)
+
+    with fake_apis(faults=deque(["lose"])) as far:
+        async with manual_worker.acme(app_db, far) as acme:
+            acme.collect.run_lookup = look
+            assert (await acme.settle(acme.ask("k1"))).state is EffectState.CONFIRMED
+            assert (answers, len(far.requests)) == ([], 1)
+
+
+async def test_a_worker_that_begins_to_stop_during_a_lookup_leaves_the_resend_to_another(app_db):
+    async def look(_effect, _contract):
+        stopping.set_stopping(is_stopping=True)
+        return Absent("none")
+
+    with fake_apis(faults=deque(["drop"])) as far:
+        async with manual_worker.acme(app_db, far) as acme:
+            acme.collect.run_lookup, stopping = look, acme.reconciler
+            effect_id = acme.ask("k1")
+            await acme.executor.run_once()
+            await stopping.run_once()
+            assert (len(acme.questions(effect_id)), len(far.requests)) == (1, 1)
+            assert (await acme.settle(effect_id)).state is EffectState.CONFIRMED
 
 
 # --- Order ------------------------------------------------------------------------------------

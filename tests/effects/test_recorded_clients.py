@@ -259,6 +259,7 @@ async def test_in_at_least_once_mode_a_cancelled_request_can_be_repeated(app):
     [
         ("retry", (200, 200), "confirmed", 2),
         ("retry", (200, 400), "unknown", 2),
+        ("retry", (429, 200), "retry", 1),
         ("incident", (200, 200), "unknown", 1),
         ("incident", (429, 200), "retry", 1),
     ],
@@ -280,6 +281,21 @@ async def test_a_second_sdk_write_is_sent_only_in_at_least_once_mode(
             assert await run(app, effect, 1) == [state]
     assert len(received) == count
     assert sum("idempotency-key" in one.headers for one in received) == 1
+
+
+async def test_in_at_least_once_mode_a_resumable_upload_continues_after_308(app):
+    with serve(lambda request: 308 if request.path == "/first" else 200) as (url, received):
+        api = Api("storage", url)
+        http = api.record(requests.Session())
+
+        def upload():
+            http.put(f"{url}/first")
+            return http.put(f"{url}/last")
+
+        effect = register(app, api, upload, via=http, on_unknown="retry")
+        async with app:
+            assert await run(app, effect, 1) == ["confirmed"]
+    assert len(received) == 2
 
 
 async def test_an_error_listed_in_retry_on_leaves_the_effect_unknown_if_it_is_chained_to_a_lost_response(
@@ -336,3 +352,66 @@ async def test_an_effect_is_retried_after_a_failed_sdk_read_only_if_that_error_e
         async with app:
             states = [await run(app, effect, 1) for effect in effects]
     assert states == [["retry"], ["retry"], ["unknown"]]
+
+
+async def test_a_read_that_could_not_connect_is_retried_if_its_error_is_wrapped_but_not_if_it_is_handled(
+    app,
+):
+    with serve() as (closed, _):
+        api = Api("bank", closed)
+    http = api.record(requests.Session())
+
+    def wrap():
+        try:
+            http.get(closed)
+        except requests.ConnectionError as e:
+            raise RuntimeError("the SDK's own error") from e
+
+    def go_on():
+        try:
+            http.get(closed)
+        except requests.ConnectionError:
+            {}["the error of another SDK"]
+
+    effects = [register(app, api, call, call.__name__, via=http) for call in (wrap, go_on)]
+    async with app:
+        assert [await run(app, effect, 1) for effect in effects] == [["retry"], ["unknown"]]
+
+
+async def test_an_effect_that_returns_the_response_of_a_read_with_503_is_retried(app):
+    with serve(lambda _: 503) as (url, _):
+        api = Api("bank", url)
+        http = api.record(requests.Session())
+        effect = register(app, api, lambda: http.get(url), via=http)
+        async with app:
+            assert await run(app, effect, 1) == ["retry"]
+
+
+async def test_a_failed_write_through_a_connection_without_a_socket_is_unknown(app):
+    class Connection:
+        """Like the stand-ins of libraries that record HTTP, it does not show when it connects."""
+
+        is_closed = is_verified = False
+        proxy = None
+
+        def __init__(self, **_options): ...
+
+        def close(self): ...
+
+        def request(self, *_request, **_options): ...
+
+        def getresponse(self):
+            raise ConnectionResetError
+
+    class Adapter(requests.adapters.HTTPAdapter):
+        def get_connection_with_tls_context(self, *args, **kwargs):
+            pool = super().get_connection_with_tls_context(*args, **kwargs)
+            pool.ConnectionCls = Connection
+            return pool
+
+    api = Api("bank", "http://bank.test")
+    http = api.record(requests.Session())
+    http.mount("http://", Adapter())
+    effect = register(app, api, lambda: http.post(api.url), via=http)
+    async with app:
+        assert await run(app, effect, 1) == ["unknown"]

@@ -260,6 +260,13 @@ def test_a_wrong_flask_setup_raises_an_error_that_shows_the_fix(small_shop):
 # --- Background work ----------------------------------------------------------------------------
 
 
+def test_a_job_must_state_whether_it_is_atomic(small_shop):
+    def thank(order: str): ...
+
+    with pytest.raises(ConfigurationError, match="must state atomic="):
+        small_shop.landed.job(key="{order}")(thank)
+
+
 def test_a_webhook_a_job_and_an_effect_run_with_db_session_in_an_application_context(shop):
     stripe, attempts = shop.landed.webhooks(Stripe()), count()
 

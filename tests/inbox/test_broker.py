@@ -5,7 +5,9 @@ import json
 import secrets
 import ssl
 import struct
+import time
 from dataclasses import dataclass
+from itertools import pairwise
 from typing import Any
 
 import httpx
@@ -289,18 +291,20 @@ async def test_an_inbox_pauses_reading_while_its_handler_backlog_is_large_unless
     app_db, monkeypatch, backlogs, waits
 ):
     monkeypatch.setattr(reader_module, "BACKLOG_MAX", 2)
-    monkeypatch.setattr(reader_module, "THROTTLE_S", 0)
+    monkeypatch.setattr(reader_module, "THROTTLE_S", 0.05)
     broker, seen = Memory(*(structured(id) for id in "abc")), []
-    count = reader_module.ReaderLoop._count_backlog
+    count, times = reader_module.ReaderLoop._count_backlog, []
 
     def scripted(self, db):
         seen.append((count(self, db), broker.acknowledged))
+        times.append(time.monotonic())
         return backlogs[len(seen) - 1]
 
     monkeypatch.setattr(reader_module.ReaderLoop, "_count_backlog", scripted)
     async with Warehouse(app_db, broker) as shop:
         await shop.landed.worker(queues=["inbox"]).run_until_idle()
     assert (seen, broker.acknowledged) == ([(3, 0)] * (waits + 1), 3)
+    assert all(later - earlier > 0.04 for earlier, later in pairwise(times))
 
 
 async def test_only_one_worker_reads_an_exclusive_inbox_and_another_takes_over(app_db, monkeypatch):

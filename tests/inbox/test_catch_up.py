@@ -166,6 +166,16 @@ async def test_an_invalid_catch_up_schedule_is_rejected(app_db, monkeypatch):
 
 
 @on_sqlite
+async def test_catch_up_is_off_in_development_without_an_api_key(app_db, stripe, monkeypatch):
+    monkeypatch.setenv("LANDED_DEV", "1")
+    monkeypatch.delenv("EU_API_KEY")
+    async with Shop(app_db) as shop:
+        for after_s in (0, EVERY_S, 3600):
+            await shop.read_list(after_s)
+        assert (stripe.requests, await shop.incidents()) == ([], [])
+
+
+@on_sqlite
 async def test_catch_up_also_fetches_event_types_that_only_another_release_handles(app_db, stripe):
     async with Shop(app_db) as new, Shop(app_db, TYPES[:1]) as old:
         await old.read_list(after_s=0)

@@ -31,6 +31,8 @@ from tests.support.sample_app import SECRET, SampleApp, note
 
 # ruff: noqa: F811  # the imported fixtures
 
+KEY = b"k" * 32
+
 
 def add_handlers(source: Any, *types: str, is_async: bool = False, **options: Any) -> None:
     """Register a handler for each type. It writes the event's id, or fails if the event says so."""
@@ -72,28 +74,36 @@ async def test_a_backlog_and_its_replay_keep_the_order_of_each_object(shop: Shop
     assert shop.db.count(order_heads) == 0
 
 
-async def test_the_events_of_one_delivery_keep_their_order(shop: Shop):
-    key = b"k" * 32
-    source = shop.landed.webhooks(CloudEvents(f"whsec_{b64encode(key).decode()}", name="acme"))
-    add_handlers(source, "created", "updated")
+async def deliver_together(shop: Shop, **types: str) -> None:
+    """Deliver events about one object to the source ``acme`` in one request. The keywords are their ids."""
     events = [
-        {"specversion": "1.0", "source": "s", "id": f"e{number}", "type": type, "data": {"id": 7}}
-        for number, type in enumerate(("updated", "updated", "created", "updated"))
+        {"specversion": "1.0", "source": "s", "id": id, "type": type, "data": {"id": 7}}
+        for id, type in types.items()
     ]
     body = json.dumps(events).encode()
     now_s = str(time.time_ns() // 10**9)
-    signature = b64encode(hmac.digest(key, f"msg.{now_s}.".encode() + body, "sha256")).decode()
+    signature = b64encode(hmac.digest(KEY, f"msg.{now_s}.".encode() + body, "sha256")).decode()
     headers = {
         "webhook-id": "msg",
         "webhook-timestamp": now_s,
         "webhook-signature": f"v1,{signature}",
         "content-type": "application/cloudevents-batch+json",
     }
+    assert (await shop.http("POST", "/acme", content=body, headers=headers)).is_success
+
+
+@pytest.mark.parametrize("options", [{}, {"order_by": "{id}"}])
+async def test_the_events_of_one_delivery_keep_their_order(shop: Shop, options):
+    provider = CloudEvents(f"whsec_{b64encode(KEY).decode()}", name="acme")
+    add_handlers(shop.landed.webhooks(provider, **options), "created", "updated")
     async with shop:
         await pause(shop, "acme.created")
-        assert (await shop.http("POST", "/acme", content=body, headers=headers)).is_success
+        await deliver_together(
+            shop, e0="updated", e1="updated", e2="updated", e3="created", e4="updated"
+        )
+        await deliver_together(shop, e5="updated")
         await shop.work()
-    assert shop.notes() == ["e0", "e1"]
+    assert shop.notes() == ["e0", "e1", "e2"]
 
 
 @pytest.mark.parametrize("retries", [0, 3])

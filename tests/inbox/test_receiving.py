@@ -185,6 +185,10 @@ async def test_a_redelivery_that_differs_only_in_a_volatile_field_is_a_duplicate
     async with door(app_db) as at:
         response = await at.post(at.webhook(INVOICE | {"delivery": {"attempt": 3}}))
         assert response.headers["landed-disposition"] == "duplicate"
+    Counting.volatile_paths = (("sent_at",),)
+    async with door(app_db, Counting(whsec())) as at:
+        response = await at.post(at.webhook(INVOICE | {"delivery": {"attempt": 4}}))
+        assert response.headers["landed-disposition"] == "duplicate"
 
 
 async def test_a_webhook_source_cannot_deliver_under_another_sources_name(app_db: AppDb):

@@ -397,6 +397,14 @@ async def test_a_custom_route_can_store_a_webhook_in_its_own_transaction_or_let_
         assert sorted(shop.notes()) == ["2", "3", "commit"]
 
 
+@on_sqlite
+async def test_a_custom_route_that_passes_a_decoded_body_gets_an_error_that_shows_the_fix(app_db):
+    async with Shop(app_db) as shop:
+        headers, body = shop.source.provider.sign("paid", {}, "1")
+        with pytest.raises(TypeError, match="pass it as bytes, not as str"):
+            await shop.source.receive(headers, body.decode())
+
+
 # --- Invalid options ---
 
 

@@ -119,6 +119,9 @@ def test_a_public_key_verifies_ed25519_signatures_and_is_never_an_hmac_secret():
     admit = admitter(StandardWebhooks(public))
     assert admit(standard_headers("v1a", private.sign, body), body) is not None
     assert admit(standard_headers("v1a", Ed25519PrivateKey.generate().sign, body), body) is None
+    assert admit(standard_headers("v2", private.sign, body), body) is None
+    malformed = standard_headers("v1a", private.sign, body) | {"webhook-signature": "v1a,%"}
+    assert admit(malformed, body) is None
     for key in (public.encode(), b""):
         forged = standard_headers(
             "v1", lambda text, key=key: hmac.digest(key, text, "sha256"), body

@@ -161,3 +161,16 @@ def test_after_a_takeover_a_late_return_counts_and_a_late_failure_starts_nothing
         assert (await fleet.status("def", 1)).state == ("running" if fails else "done")
 
     simulate(story)
+
+
+def test_an_effect_whose_thread_returns_after_its_timeout_is_confirmed(simulate):
+    async def story(fleet: Fleet) -> None:
+        await fleet.start()
+        await fleet.begin("def effect", 1, seconds=40)
+        await asyncio.sleep(35)
+        assert (await fleet.status("def effect", 1)).state == "unknown"
+        await asyncio.sleep(10)
+        assert (await fleet.status("def effect", 1)).state == "confirmed"
+        assert (fleet.steps, await fleet.incidents()) == ({1: ["start", "end"]}, [])
+
+    simulate(story)

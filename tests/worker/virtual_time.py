@@ -63,6 +63,9 @@ class Process:
         async def call(api: Any, key: int, seconds: float) -> None:
             await api.post("/", params={"key": key, "seconds": seconds})
 
+        def call_own_client(api: Any, key: int, seconds: float) -> None:
+            work(key, seconds)
+
         api = Api("acme", "https://acme.example", transport=httpx.MockTransport(respond))
         self.functions = {
             "def": landed.job(atomic=False, **options)(work),
@@ -70,6 +73,7 @@ class Process:
             "catching": landed.job(atomic=False, **options)(catch_cancellation),
             "atomic": landed.job(key="{key}")(write),
             "effect": landed.effect(api, key="{key}")(call),
+            "def effect": landed.effect(key="{key}", on_unknown="incident")(call_own_client),
         }
 
     async def call(self, work: Any) -> Any:

@@ -244,6 +244,24 @@ async def test_jobs_and_effects_are_parked_without_running_if_their_tenant_canno
 
 
 @on_sqlite
+async def test_an_effect_is_unknown_if_its_tenant_cannot_be_activated_for_the_awaitable_that_it_returned(
+    app,
+):
+    class Sending:
+        def __await__(self):
+            yield
+
+    @app.landed.effect(key="{order}", on_unknown="incident")
+    def charge(api: Any, order: int) -> Any:
+        app.broken.add("acme")
+        return Sending()
+
+    await app.enqueue(charge, "acme")
+    with app.landed.for_tenant("acme"):
+        assert (await charge.get(7)).state == "unknown"
+
+
+@on_sqlite
 async def test_resolving_an_incident_by_a_key_that_several_tenants_share_requires_the_tenant(
     app, cli
 ):

@@ -7,15 +7,16 @@ from dataclasses import replace
 import pytest
 
 from demo.banking.decide import command_of
-from demo.banking.domain import Withdrawal
+from demo.banking.domain import Transfer, Withdrawal
 from landed.log import Accept, CommandRejected
 from landed.log.commands.models import Applied, ResponseSource, Unresolved
 from landed.log.errors import (
+    AggregateMissingError,
     ConnectFailedError,
     SequenceTakenError,
     VersionConflictError,
 )
-from tests.log.commands.scenarios.faulty import DelayApply, LoseRequest, Respond
+from tests.log.commands.scenarios.faulty import DelayApply, LoseRequest, Pass, Respond
 from tests.log.commands.scenarios.fleet import X, Y, done, fleet, key
 
 BACKED = Withdrawal(X, 30, guarantor=Y)
@@ -42,6 +43,19 @@ async def test_a_skipped_target_that_was_never_written_is_not_created() -> None:
         for replica in it.replicas:
             assert done(await replica.loop.execute(unconditional)).versions == (2, 0)
         assert await it.history(Y) == []
+
+
+async def test_a_retry_does_not_take_an_unreadable_first_target_for_a_skipped_one() -> None:
+    command = replace(command_of(Transfer(X, Y, 30), K1), may_skip_targets=True)
+    hidden = AggregateMissingError(code=1001)
+    async with fleet(1) as it:
+        (a,) = it.replicas
+        done(await a.loop.execute(command))
+        a.forget()
+        a.log.on_read(Pass(), Respond(hidden))  # Y is read first, and shows the commit
+        a.log.on_details(hidden)
+        again = done(await a.loop.execute(command))
+        assert [one.balance_cents for one in again.results] == [70, 30]
 
 
 async def test_a_command_is_decided_again_if_a_skipped_target_changes_before_its_write() -> None:
