@@ -1,4 +1,7 @@
-"""The application that wrote the stored sample rows. Its names are part of those rows."""
+"""The application that wrote the stored sample rows. Its names are part of those rows.
+
+That includes this module's name, by which a retry under ``Key.shared`` is recognized. Do not move it.
+"""
 
 from __future__ import annotations
 
