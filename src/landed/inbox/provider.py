@@ -140,11 +140,6 @@ class Provider:
     """The type of a URL verification request, whose ``challenge`` is echoed in the response."""
     reply: ClassVar[tuple[str, bytes]] = ("text/plain", b"")
     """The media type and body of the acknowledgement that the provider expects."""
-    has_configured_secret = False
-    """Whether the application supplied the secret. Development mode then signs no events.
-
-    :meta private:
-    """
 
     def __init__(
         self,
@@ -163,6 +158,8 @@ class Provider:
                 f"{self.name}: mode= does not apply, because its test events have another secret. Remove it."
             )
         self._mode = mode
+        # Development mode signs no events with a secret that the application has supplied.
+        self.has_configured_secret = False
         extra_headers = [headers] if isinstance(headers, str) else headers
         self.stored_headers = (*self.stored_headers, *map(str.lower, extra_headers))
         secret = unwrap_setting(secret)
