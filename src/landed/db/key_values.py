@@ -4,22 +4,11 @@ from __future__ import annotations
 
 from typing import Final
 
-from sqlalchemy import (
-    Connection,
-    delete,
-    select,
-)
+from sqlalchemy import Connection, delete, select
 
 from landed._internal.errors import ConfigurationError
-from landed.db.connection import (
-    AppConnection,
-    insert_into,
-)
-from landed.db.tables import (
-    DIGEST_KEY,
-    INSTALLATION,
-    meta,
-)
+from landed.db.connection import AppConnection, insert_into
+from landed.db.tables import DIGEST_KEY, INSTALLATION, meta
 
 APP_NAME: Final = "app_name"
 DIGEST_KEY_CHECK: Final = "digest_key_check"

@@ -9,23 +9,11 @@ from __future__ import annotations
 from typing import Final
 from uuid import UUID
 
-from sqlalchemy import (
-    Connection,
-    func,
-    select,
-)
+from sqlalchemy import Connection, func, select
 
 from landed.db import key_values
-from landed.db.connection import (
-    AppConnection,
-    is_postgres,
-)
-from landed.db.tables import (
-    effects,
-    finished_tasks,
-    receipts,
-    tasks,
-)
+from landed.db.connection import AppConnection, is_postgres
+from landed.db.tables import effects, finished_tasks, receipts, tasks
 
 NEWEST: Final = "newest_us"
 

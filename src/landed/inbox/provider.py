@@ -134,7 +134,7 @@ class Provider:
     secret_parameter: ClassVar[str] = ""
     """A parameter of the query string that authenticates a delivery, and so is not stored."""
     has_modes: ClassVar[bool] = False
-    """Whether test events are signed with the live secret. ``mode`` then decides whether they are handled."""
+    """Whether test events are signed with the live secret. The argument ``mode`` then decides whether they are handled."""
     signs_url: ClassVar[bool] = False
     challenge_type: ClassVar[str | None] = None
     """The type of a URL verification request, whose ``challenge`` is echoed in the response."""
