@@ -24,7 +24,7 @@ from tests.project.docs.shop import IMPORTS, Base, Order, post
 from tests.support.pages import Page
 
 pytestmark = pytest.mark.real_loop
-SETUPS = "docs/frameworks/fastapi.md"
+SETUPS = "docs/reference/frameworks.md"
 KEY = {"Idempotency-Key": "1"}
 NAMES = {
     value.__name__: value
