@@ -163,7 +163,8 @@ class TaskDefinition(ABC, Generic[S]):
 
         Returns ``True`` if the job or effect will never be executed. Its key cannot be used again,
         and an effect's ``done`` callback is not called. Returns ``False`` if the key does not
-        exist, or if the job or effect was or may have been executed. For a job with ``atomic=False``,
+        exist, or if the job or effect was or may have been executed. An effect whose rejection is
+        already final returns ``False`` too. For a job with ``atomic=False``,
         ``True`` means that no attempt is running or will start. What a failed attempt committed remains.
         While such a job is running, the call returns ``False`` at once.
 

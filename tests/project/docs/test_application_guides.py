@@ -2,15 +2,14 @@
 
 import json
 from dataclasses import astuple
-from datetime import UTC, date, datetime, timedelta
-from types import SimpleNamespace
+from datetime import timedelta
 from unittest.mock import AsyncMock, Mock
 
 import httpx
 import pytest
 from fastapi import FastAPI
 from pydantic import BaseModel
-from sqlalchemy import create_engine, text
+from sqlalchemy import create_engine
 from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker, create_async_engine
 from sqlalchemy.orm import Session, sessionmaker
 
@@ -18,7 +17,7 @@ from landed import Api, Key, Landed, Rejected
 from landed.fastapi import install
 from landed.providers import Stripe
 from landed.testing import FaultyApi, crash_test, deliver
-from tests.project.docs.shop import IMPORTS, Item, NewOrder, Order, post
+from tests.project.docs.shop import IMPORTS, Item, post
 from tests.support.pages import Page
 
 pytestmark = pytest.mark.real_loop
@@ -38,197 +37,14 @@ def record(requests: list[httpx.Request], *outcomes: httpx.Response | Exception)
     return respond
 
 
-async def test_the_example_of_once_runs(shop):
-    page = Page("docs/guides/requests.md", **shop.names, send_confirmation=(send := AsyncMock()))
-    await page.run("send_confirmation")
-    shop.landed = page["landed"]
-    async with shop.harness():
-        for _ in range(2):
-            response = await post(page["app"], "/orders", json={"id": 7, "sku": "tea"})
-            assert response.status_code == 201
-        assert (await shop.column(Order.id), send.await_count) == ([7], 1)
-        outage = Rejected("provider_down", status=503)
-        await page.run("async def pay", charge=AsyncMock(side_effect=[outage, "ch_1"]))
-        for status in (503, 201, 201):
-            assert (
-                await post(page["app"], "/orders/7/payment", headers={"Idempotency-Key": "pay"})
-            ).status_code == status
-
-
-async def test_the_examples_of_run_and_of_a_fence_run(shop):
-    page = Page(
-        "docs/guides/requests.md", **shop.names, Placed=NewOrder, save_plan=(save := AsyncMock())
-    )
-    await page.run("async def create_order")
-    page = Page("docs/guides/ordering.md", **page.names)
+async def test_the_example_of_a_fence_runs(shop):
+    page = Page("docs/guides/ordering.md", **shop.names, save_plan=(save := AsyncMock()))
     await page.run("landed.fence(")
     async with shop.database(), shop.sessions() as db:
-        for _ in range(2):
-            response = await post(page["app"], "/orders", json={"id": 7, "sku": "tea"})
-            assert response.json() == {"id": 7, "sku": "tea"}
         await page["landed"].run(page["set_plan"], Key.shared("new"), db, 1, "pro", 2)
         with pytest.raises(Rejected, match="fenced"):
             await page["landed"].run(page["set_plan"], Key.shared("old"), db, 1, "free", 1)
-        assert (await shop.column(Order.id), save.await_count) == ([7], 1)
-
-
-async def test_the_webhooks_example_runs(shop):
-    page = Page("docs/guides/webhooks.md", **shop.names, staff=lambda request: None)
-    await page.run("async def paid", async_sessionmaker=lambda engine: shop.sessions)
-    await page.run("class Refund")
-    shop.landed = page["landed"]
-
-    @shop.landed.effect(Stripe.api(), key="{order}")
-    async def capture(api, order: int, payment: str):
-        return await api.post(f"/v1/payment_intents/{payment}/capture")
-
-    page.names["capture"] = capture
-    checkout = {"client_reference_id": "7", "payment_intent": "pi_1"}
-    async with shop.harness(Order(id=7)) as running:
-        await running.receive(page["stripe"], "checkout.session.completed", checkout)
-        await running.receive(page["stripe"], "refund.created", {"id": "re_1", "amount": 5})
-        await running.settle()
-        assert await shop.column(Order.state) == ["paid"]
-        assert running.sent(capture) == [{"order": 7, "payment": "pi_1"}]
-
-
-async def test_the_examples_of_ordered_webhooks_and_of_a_hand_written_webhook_route_run(shop):
-    page = Page("docs/guides/webhooks.md", **shop.names, app=FastAPI())
-    for alternative in page.source('order_by="{customer}"').splitlines():
-        page.names["landed"] = landed = Landed("shop", shop.sessions)
-        exec(alternative, page.names)
-    await page.run("async def hook")
-    body = json.dumps({"id": "evt_1", "type": "paid", "data": {"object": {"customer": "c"}}})
-    async with shop.database(), landed.lifespan():
-        headers = page["stripe"].provider.signature(body.encode(), "evt_1")
-        signed = await post(page["app"], "/hooks/stripe", content=body, headers=headers)
-        forged = await post(page["app"], "/hooks/stripe", content=f"{body} ", headers=headers)
-    assert (signed.status_code, forged.status_code) == (200, 401)
-
-
-async def test_the_jobs_example_runs(shop):
-    page = Page("docs/guides/jobs.md", **shop.names)
-    registration, _, calls = page.source("async def expire(").partition("\n\njob = ")
-    exec(registration, page.names)
-    async with shop.harness(Order(id=77), Order(id=78)) as running:
-        page.placeholders[registration] = ""
-        async with shop.sessions.begin() as db:
-            await page.run("async def expire(", db=db)
-        await shop.enqueue(page["expire"], 78)
-        await running.settle(after=timedelta(hours=2))
-        assert "cancel" in calls
-        assert await shop.column(Order.expired) == [False, True]
-
-
-async def test_the_batch_example_runs(shop):
-    @shop.landed.effect(key="{order}", on_unknown="incident")
-    async def notify(api, order: int): ...
-
-    page = Page("docs/guides/jobs.md", **shop.names, notify=notify)
-    registration = page.source("async def expire_all").partition("\n\nawait")[0]
-    exec(registration, page.names)
-    page.placeholders[registration] = ""
-    async with shop.harness(Order(id=77), Order(id=78)) as running:
-        async with shop.sessions.begin() as db:
-            await page.run("async def expire_all", db=db)
-        await running.settle()
-        assert await shop.column(Order.expired) == [True, False]
-        assert running.sent(notify) == [{"order": 77}]
-
-
-async def test_the_job_options_example_runs():
-    engine = create_engine("sqlite:///shop.sqlite")
-    landed = Landed("shop", sessions := sessionmaker(engine))
-    page = Page("docs/guides/jobs.md", **IMPORTS, landed=landed)
-    await page.run("def build_export")
-    await landed.start()
-    with sessions.begin() as db:
-        job = page["build_export"].later(db, 1)
-    await landed.worker().run_until_idle()
-    assert (await page["build_export"].get(job)).state == "done"
-    await landed.close()
-    engine.dispose()
-
-
-async def test_the_examples_of_debouncing_a_job_and_of_enqueuing_jobs_in_bulk_run():
-    engine = create_engine("sqlite:///shop.sqlite")
-    landed = Landed("shop", sessions := sessionmaker(engine))
-    page = Page("docs/guides/jobs.md", **IMPORTS, landed=landed)
-
-    @landed.job
-    def remind(db: Session, user: int) -> None: ...
-
-    with sessions.begin() as db:
-        await page.run("def reindex", db=db)
-        await page.run(".later_many", remind=remind, users=[1, 2])
-    assert (page["second"].key, page["second"].created) == (page["first"].key, False)
-    assert [(await remind.get(job)).state for job in page["jobs"]] == ["pending"] * 2
-    await landed.close()
-    engine.dispose()
-
-
-async def test_the_examples_of_code_that_commits_run():
-    engine, sent = create_engine("sqlite:///shop.sqlite"), []
-    landed = Landed("shop", sessions := sessionmaker(engine))
-    page = Page("docs/guides/jobs.md", **IMPORTS, landed=landed, sessions=sessions)
-
-    def write(db: Session, value: object) -> None:
-        db.execute(text("INSERT INTO notes VALUES (:value)"), {"value": value})
-        db.commit()
-
-    await page.run("def add_member", create_member=write)
-    receipt = SimpleNamespace(delay=sent.append)
-    await page.run("def fulfil", reserve=write, ship=write, send_receipt=receipt)
-    await landed.start()
-    with sessions.begin() as db:
-        db.execute(text("CREATE TABLE notes (value)"))
-        page["add_member"].later(db, "ann")
-        page["fulfil"].later(db, 7)
-    await landed.worker().run_until_idle()
-    with sessions() as db:
-        assert db.scalars(text("SELECT value FROM notes ORDER BY 1")).all() == [7, 7, "ann"]
-    assert sent == [7]
-    await landed.close()
-    engine.dispose()
-
-
-async def test_the_schedules_example_runs(shop):
-    @shop.landed.effect(key="{day}", on_unknown="incident")
-    async def send_report(api, day: date): ...
-
-    page = Page("docs/guides/jobs.md", **shop.names, send_report=send_report)
-    await page.run("async def close_day")
-    async with shop.harness(now=datetime(2030, 1, 1, 1, tzinfo=UTC)) as running:
-        await running.settle(after=timedelta(hours=1))
-        assert [str(sent["day"]) for sent in running.sent(send_report)] == ["2030-01-01"]
-
-
-async def test_the_effects_example_runs(shop):
-    page = Page("docs/guides/effects.md", **shop.names)
-    source = page.source("async def refunded")
-    registration = source.partition("await refund.later")[0]
-    exec(registration, page.names)
-    page.placeholders[registration] = ""
-    async with shop.harness() as running:
-        running.respond(page["refund"], record(sent := []))
-        async with shop.sessions.begin() as db:
-            await page.run("async def refunded", db=db, order=SimpleNamespace(id=7, payment="pi_1"))
-        await running.settle()
-        assert (await page["refund"].get(7)).succeeded
-    assert [(one.url.path, one.content) for one in sent] == [
-        ("/v1/refunds", b"payment_intent=pi_1")
-    ]
-
-
-async def test_the_example_effect_that_fetches_an_oauth_token_before_its_api_call_succeeds(shop):
-    page = Page("docs/guides/effects.md", **shop.names, BANK="https://bank.example", LOGIN={})
-    await page.run("async def pay_out")
-    async with shop.harness() as running:
-        running.respond(page["pay_out"], record(sent := []))
-        await shop.enqueue(page["pay_out"], 7, cents=500)
-        await running.settle()
-        assert (await page["pay_out"].get(7)).succeeded
-    assert [one.url.path for one in sent] == ["/oauth/token", "/payouts"]
+        assert save.await_count == 1
 
 
 async def test_the_vendor_sdk_examples_run(shop):

@@ -25,5 +25,5 @@ def test_the_celery_example_runs():
         "docs/guides/requests.md", **IMPORTS, landed=landed, Shipment=Shipment, engine=engine
     )
     page.run_sync("@celery.task", celery=celery)
-    assert [page["ship"].delay(order).get() for order in (8, 7)] == [2, 1]
+    assert [page["ship"].delay(order).get() for order in (7, 8, 7)] == [1, 2, 1]
     engine.dispose()

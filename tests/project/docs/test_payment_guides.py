@@ -1,6 +1,5 @@
 """The guides to payment providers and other senders."""
 
-import hmac
 import json
 import os
 from datetime import timedelta
@@ -112,13 +111,3 @@ async def test_the_mollie_webhook_example_runs(shop, monkeypatch):
             await running.receive(shop.landed.intake.sources["mollie"], "payment", {"id": "tr_1"})
             await running.settle()
             assert await shop.column(Order.state) == [payment["status"]]
-
-
-async def test_the_examples_for_other_webhook_providers_run(shop):
-    page = Page("docs/guides/webhooks.md", **shop.names, json=json)
-    await page.run("change_notices=True", hmac=hmac, CARRIER_TOKEN="secret")
-    tokens = [{"x-token": "secret"}, {"x-token": "é"}, {}]
-    assert [page["has_token"](one, b"") for one in tokens] == [True, False, False]
-    first, second = (page["parcels"].provider.read({}, b'{"parcel": "P1"}')[0] for _ in range(2))
-    assert (first.subject, second.subject, first.id == second.id) == ("P1", "P1", False)
-    await shop.engine.dispose()

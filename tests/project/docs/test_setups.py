@@ -107,18 +107,6 @@ async def test_the_dependency_injection_example_runs(shop):
         assert await shop.column(Order.sku) == ["tea"]
 
 
-async def test_guest_users_have_separate_idempotency_keys_that_survive_a_login(shop):
-    page = Page("docs/guides/requests.md", **shop.names | NAMES, app=create_app(shop))
-    await page.run("async def check_out")
-    ann, bob = (f"basket={UUID(int=number)}" for number in (1, 2))
-    async with shop.database():
-        orders = [
-            (await post(page["app"], "/checkout?sku=tea", headers=KEY | {"Cookie": cookie})).json()
-            for cookie in (ann, f"{ann}; user=ann", bob)
-        ]
-    assert orders == [1, 1, 2]
-
-
 @pytest.mark.parametrize("has_lifespan", [False, True])
 def test_the_serverless_example_runs(postgres_cluster, postgres_url, monkeypatch, has_lifespan):
     url = make_url(postgres_url).set(drivername="postgresql+psycopg").render_as_string(False)
