@@ -78,7 +78,7 @@ class EffectOptions(LimitOptions, total=False):
         version: A template such as ``"{revision}"`` that yields an integer. Effects are
             then ordered by this number instead of by commit. The provider must be
             able to reject old versions (a fence) or to block an idempotency key (a
-            tombstone). See docs/guides/ordering.md.
+            tombstone). See docs/reference/ordering.md.
         latest_wins: Let a newer effect overtake older ones, which are cancelled or
             rejected. The provider must be able to reject old versions (a fence).
     """

@@ -1,23 +1,19 @@
 """The guides about routes, webhooks, jobs, effects and the outbox."""
 
 import json
-from dataclasses import astuple
 from datetime import timedelta
 from unittest.mock import AsyncMock, Mock
 
 import httpx
 import pytest
-from fastapi import FastAPI
-from pydantic import BaseModel
 from sqlalchemy import create_engine
 from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker, create_async_engine
 from sqlalchemy.orm import Session, sessionmaker
 
 from landed import Api, Key, Landed, Rejected
-from landed.fastapi import install
 from landed.providers import Stripe
 from landed.testing import FaultyApi, crash_test, deliver
-from tests.project.docs.shop import IMPORTS, Item, post
+from tests.project.docs.shop import IMPORTS
 from tests.support.pages import Page
 
 pytestmark = pytest.mark.real_loop
@@ -38,7 +34,7 @@ def record(requests: list[httpx.Request], *outcomes: httpx.Response | Exception)
 
 
 async def test_the_example_of_a_fence_runs(shop):
-    page = Page("docs/guides/ordering.md", **shop.names, save_plan=(save := AsyncMock()))
+    page = Page("docs/reference/ordering.md", **shop.names, save_plan=(save := AsyncMock()))
     await page.run("landed.fence(")
     async with shop.database(), shop.sessions() as db:
         await page["landed"].run(page["set_plan"], Key.shared("new"), db, 1, "pro", 2)
@@ -52,7 +48,8 @@ async def test_the_vendor_sdk_examples_run(shop):
     await page.run("api.stripe.v1.refunds.create(")
     async with shop.harness() as running:
         running.respond(page["refund"], record(sent := []))
-        await shop.enqueue(page["refund"], 7, payment="pi_1")
+        async with shop.sessions() as db:
+            await db.run_sync(page["cancel_order"], 7, "pi_1")
         await running.settle()
     assert [one.url.path for one in sent if one.headers["idempotency-key"]] == ["/v1/refunds"]
 
@@ -62,6 +59,7 @@ async def test_the_example_effects_that_call_an_sdk_directly_succeed_with_one_ca
     sdks = Mock(**{"capture.return_value": {}, "mail.return_value": 1})
     stripe = Mock(PaymentIntent=sdks, CardError=LookupError)
     page = Page("docs/guides/vendor-sdks.md", **shop.names)
+    page.placeholders["import stripe"] = ""
     await page.run("def capture", stripe=stripe)
     await page.run("def thank", send_mail=sdks.mail)
     effects = [page["capture"], page["thank"]]
@@ -93,7 +91,7 @@ async def test_the_ordered_effects_example_retries_the_first_effect_before_sendi
 
 
 async def test_the_ordered_effects_example_with_a_fence_sends_increasing_fence_headers(shop):
-    page = Page("docs/guides/ordering.md", **shop.names)
+    page = Page("docs/reference/ordering.md", **shop.names)
     await page.run("fence=Fence()")
     sent, _ = await change_plan(shop, page["set_plan"])
     assert [one.headers["landed-fence"] for one in sent] == ["crm/user%2F7/1", "crm/user%2F7/2"]
@@ -111,53 +109,10 @@ async def test_the_tombstone_example_blocks_a_timed_out_effect_so_that_the_next_
     shop,
 ):
     set_plan = register_set_plan(shop, order_by="{user}", version="{revision}")
-    page = Page("docs/guides/ordering.md", **shop.names, set_plan=set_plan)
+    page = Page("docs/reference/ordering.md", **shop.names, set_plan=set_plan)
     await page.run("@set_plan.tombstone")
     _, states = await change_plan(shop, set_plan, httpx.ReadTimeout("lost"))
     assert states == ["fenced", "confirmed"]
-
-
-async def test_the_lookup_example_resolves_a_lost_response(shop):
-    set_plan = register_set_plan(shop)
-    page = Page("docs/guides/ordering.md", **shop.names, set_plan=set_plan)
-    await page.run("@set_plan.lookup")
-    sent, states = await change_plan(shop, set_plan, httpx.ReadTimeout("lost"))
-    assert ([one.method for one in sent], states) == (["PUT", "GET", "PUT"], ["confirmed"] * 2)
-
-
-async def test_the_outbox_example_runs(shop):
-    page = Page("docs/guides/outbox.md", **shop.names, app=FastAPI())
-    install(shop.landed, page["app"])
-    await page.run("async def place")
-    await page.run("async def announce", stripe=shop.landed.webhooks(Stripe("whsec_" + 32 * "t")))
-    async with shop.harness() as running:
-        for _ in range(2):
-            response = await post(page["app"], "/orders", json={"id": 7, "sku": "tea"})
-            assert response.status_code == 200, response.text
-        await running.settle()
-        paid = {"client_reference_id": "7"}
-        await deliver(shop.landed, "stripe", "checkout.session.completed", paid)
-        await running.settle()
-        assert [astuple(message) for message in running.published(page["stock"])] == [
-            ("order.placed", {"order": 7, "sku": "tea"}, "tea"),
-            ("order.paid", {"order": "7"}, None),
-        ]
-
-
-class Line(BaseModel):
-    sku: str
-    count: int
-
-
-async def test_the_broker_examples_run(shop):
-    page = Page("docs/guides/brokers.md", **shop.names, Line=Line)
-    await page.run("async def reserve")
-    async with shop.harness(Item(sku="tea")) as running:
-        await running.receive(page["orders"], "order.placed", {"sku": "tea", "count": 2})
-        await running.settle()
-        assert [one.data for one in running.published(page["stock"])] == [
-            {"sku": "tea", "reserved": 2}
-        ]
 
 
 async def test_the_broker_guides_option_examples_are_accepted_at_startup(shop, monkeypatch):

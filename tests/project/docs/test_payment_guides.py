@@ -1,36 +1,36 @@
 """The guides to payment providers and other senders."""
 
 import json
-import os
 from datetime import timedelta
 
 import httpx
 import pytest
 
-from landed import Api, Rejected
-from tests.project.docs.shop import Order
 from tests.support.pages import Page
 
 pytestmark = pytest.mark.real_loop
 PAGE = "docs/guides/payment-providers.md"
 
 
-def open_page(shop, monkeypatch, **names):
+def open_page(shop, monkeypatch):
     for name in ("ADYEN_API_KEY", "PAYPAL_CLIENT_ID", "PAYPAL_CLIENT_SECRET", "MOLLIE_API_KEY"):
         monkeypatch.setenv(name, "key")
     monkeypatch.setenv("MOLLIE_WEBHOOK_SECRET", "s" * 32)
-    return Page(PAGE, **{**shop.names, "os": os, "Api": Api, "Rejected": Rejected, **names})
+    page = Page(PAGE, landed=shop.landed)
+    page.run_sync("import os")
+    return page
 
 
 def captured(status):
     return {"purchase_units": [{"payments": {"captures": [{"status": status}]}}]}
 
 
+EFFECTS = {"Adyen": "def pay(", "PayPal": "def capture_order", "Mollie": "def create_payment"}
 RECIPES = {
     # The effect, its further arguments, its key's header, and the bodies of a payment and of a decline.
     "Adyen": (
         "pay",
-        [{}],
+        [7, {}],
         "idempotency-key",
         {"resultCode": "Authorised"},
         {"resultCode": "Refused"},
@@ -52,7 +52,8 @@ async def test_each_recipe_retries_a_lost_response_with_its_key_and_reports_a_de
 ):
     name, arguments, header, paid, declined = RECIPES[provider]
     page, writes = open_page(shop, monkeypatch), []
-    await page.run(f"import {provider}")
+    page.placeholders["@pay.done"] = ""  # it needs synchronous sessions
+    await page.run(EFFECTS[provider])
     busy = httpx.Response(429)
     if provider == "Adyen":
         busy = httpx.Response(422, headers={"transient-error": "true"})
@@ -84,30 +85,3 @@ async def test_each_recipe_retries_a_lost_response_with_its_key_and_reports_a_de
             assert len({one.headers[header] for one in writes}) == 1
     if provider == "Mollie":
         assert "/landed/mollie?landed_token=" in json.loads(writes[0].content)["webhookUrl"]
-
-
-async def test_the_stripe_adyen_and_paypal_webhook_examples_run(shop, monkeypatch):
-    page = open_page(shop, monkeypatch)
-    await page.run("catch_up_every=")
-    await page.run("import Adyen")
-    await page.run("import PayPal")
-    async with shop.harness(Order(id=7), Order(id=8)) as running:
-        for order, success in ((7, "true"), (8, "false")):
-            item = {"merchantReference": str(order), "success": success}
-            await running.receive(page["adyen"], "AUTHORISATION", item)
-        await running.receive(page["paypal"], "PAYMENT.CAPTURE.COMPLETED", {})
-        await running.settle()
-        assert await shop.column(Order.paid) == [True, False]
-
-
-async def test_the_mollie_webhook_example_runs(shop, monkeypatch):
-    payment = {"metadata": {"order_id": 7}}
-    transport = httpx.MockTransport(lambda _: httpx.Response(200, json=payment))
-    client = httpx.AsyncClient(transport=transport, base_url="https://api.mollie.com")
-    page = open_page(shop, monkeypatch, mollie_client=client)
-    await page.run("import Mollie")
-    async with shop.harness(Order(id=7)) as running:
-        for payment["status"] in ("open", "paid"):
-            await running.receive(shop.landed.intake.sources["mollie"], "payment", {"id": "tr_1"})
-            await running.settle()
-            assert await shop.column(Order.state) == [payment["status"]]

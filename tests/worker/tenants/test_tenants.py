@@ -383,7 +383,7 @@ async def test_the_tenant_guides_cron_webhook_and_api_credentials_examples_work(
     page = Page(GUIDE, sessions=sessionmaker(engine), current_user_id="anonymous", bank=bank)
     page.run_sync("ContextVar(")
     page.run_sync("regnamespace")
-    page.run_sync("Stripe()")
+    page.run_sync("{metadata.tenant}")
     page.run_sync("TOKENS", TOKENS={"acme": "a", "globex": "g"})
     page.run_sync("def nightly")
     landed, now = page["landed"], datetime(2030, 1, 1, 2, tzinfo=UTC)
