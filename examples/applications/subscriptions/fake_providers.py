@@ -106,6 +106,9 @@ class FakeStripe:
         if card not in (None, GOOD_CARD, DECLINED_CARD):
             return stripe_error(400, "invalid_request_error", param="payment_method")
         match path.split("/"):
+            case ["payment_intents"] if "payment_method_types[0]" in form:
+                code = "payment_method_types_no_longer_supported"
+                return stripe_error(400, "invalid_request_error", code=code)
             case ["customers"]:
                 result = self._create("customer", email=form["email"], card=card)
             case ["subscriptions"] if self.objects[form["customer"]]["card"] == GOOD_CARD:

@@ -61,8 +61,9 @@ def apologize(api, order: int):
 @landed.effect(Stripe.api(), key="{payment}")
 def charge(api, payment: int, cents: int, card: str):
     intent = {"amount": cents, "currency": "usd", "payment_method": card, "confirm": "true"}
-    only_cards = {"payment_method_types[]": "card", "error_on_requires_action": "true"}
-    response = api.post("/v1/payment_intents", data=intent | only_cards)
+    only_cards = {"allowed_payment_method_types[]": "card", "error_on_requires_action": "true"}
+    version = {"Stripe-Version": "2026-09-30.endive"}  # the parameters depend on it
+    response = api.post("/v1/payment_intents", data=intent | only_cards, headers=version)
     if response.status_code == 400 and response.json()["error"].get("param") == "payment_method":
         raise Rejected("invalid_card")  # the client's mistake, which needs no operator
     return response

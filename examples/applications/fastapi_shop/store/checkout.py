@@ -32,7 +32,7 @@ def charge(api, payment: int, cents: int, card: str):
             "amount": cents,
             "currency": "usd",
             "payment_method": card,
-            "payment_method_types": ["card"],
+            "allowed_payment_method_types": ["card"],
             "confirm": True,
             "error_on_requires_action": True,
         }
