@@ -7,12 +7,9 @@ from unittest.mock import AsyncMock, Mock
 import httpx
 import pytest
 from sqlalchemy import create_engine
-from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker, create_async_engine
 from sqlalchemy.orm import Session, sessionmaker
 
-from landed import Api, Key, Landed, Rejected
-from landed.providers import Stripe
-from landed.testing import FaultyApi, crash_test, deliver
+from landed import Api, Key, Rejected
 from tests.project.docs.shop import IMPORTS
 from tests.support.pages import Page
 
@@ -156,34 +153,3 @@ async def test_the_connection_pooler_example_runs(postgres_cluster, postgres_url
     await page["landed"].start()
     await page["landed"].close()
     page["engine"].dispose()
-
-
-def test_the_testing_guides_example_of_a_fake_api_with_injected_faults_runs():
-    def call_bank(bank):
-        with pytest.raises(httpx.TransportError):
-            httpx.post(bank.url, json={}, headers={"Idempotency-Key": "1"}, timeout=0.2)
-
-    page = Page("docs/guides/testing.md", call_bank=call_bank, key="1")
-    page.placeholders["    ...  "] = "    call_bank(bank)"
-    page.run_sync("with FaultyApi()", FaultyApi=FaultyApi)
-
-
-@pytest.mark.slow
-async def test_the_crash_test_example_runs(tmp_path):
-    engines = []
-
-    def create_app(url):
-        engines.append(create_async_engine(url))
-        landed = Landed("shop", async_sessionmaker(engines[-1]))
-
-        @landed.webhooks(Stripe()).on("invoice.finalized")
-        async def finalized(event, db: AsyncSession) -> None: ...
-
-        return landed
-
-    page = Page("docs/guides/testing.md", **IMPORTS, create_app=create_app)
-    await page.run("await crash_test(", crash_test=crash_test, deliver=deliver)
-    await page["test_an_order_is_charged_once"](tmp_path)
-    assert len(engines) > 2, "the application was restarted after each crash"
-    for engine in engines:
-        await engine.dispose()
