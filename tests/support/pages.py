@@ -37,6 +37,16 @@ def find_block(path: Path, needle: str) -> tuple[int, str]:
     return found[0]
 
 
+def shows(output: str, expected: list[str]) -> bool:
+    """Return whether the expected lines appear in this order. ``...`` stands for any text."""
+    lines = iter(line.strip() for line in output.splitlines())
+    patterns = [
+        re.escape(line).replace(re.escape(" ..."), ".*").replace(re.escape("..."), ".*")
+        for line in map(str.strip, expected)
+    ]
+    return all(any(re.fullmatch(pattern, line) for line in lines) for pattern in patterns)
+
+
 class Page:
     """A page whose blocks share one namespace. A block is selected by a string that only it contains."""
 

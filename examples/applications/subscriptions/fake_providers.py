@@ -1,7 +1,8 @@
 """Local fakes of Stripe, the hosting provider, the mail provider, a customer's server and a pager.
 
 They record what they execute, and the tests check those records. `python fake_providers.py` serves
-them on port 8001, and sends Stripe's webhooks to a service on port 8000.
+them on port 8001, and sends Stripe's webhooks to a service on port 8000. The paths under
+/control show the records and cause trouble, for docs/tutorial-subscriptions.md.
 """
 
 import asyncio
@@ -10,6 +11,7 @@ import json
 import time
 from collections import deque
 from contextlib import asynccontextmanager
+from typing import Literal
 from urllib.parse import parse_qsl
 from uuid import uuid4
 
@@ -22,6 +24,8 @@ STRIPE_WEBHOOK_SECRET = b"whsec_0123456789abcdef"
 GOOD_CARD = "pm_card_visa"
 DECLINED_CARD = "pm_card_chargeCustomerFail"
 FULL_REGION = "antarctica"
+
+Fault = Literal["gateway-timeout", "not-found"]
 
 
 def stripe_error(status: int, type: str, **details: str) -> JSONResponse:
@@ -170,6 +174,7 @@ class FakeHosting:
         self.workspaces: list[dict] = []
         self.calls_started = 0
         self.calls_cut_off = 0
+        self.next_fault: Fault | None = None
         self.router = APIRouter(prefix="/hosting")
         self.router.post("/workspaces", status_code=201)(self._create_workspace)
         self.router.get("/workspaces")(self.find_workspaces)
@@ -180,12 +185,17 @@ class FakeHosting:
 
     async def _create_workspace(self, workspace: dict, request: Request) -> dict:
         self.calls_started += 1
+        fault, self.next_fault = self.next_fault, None
+        if fault == "not-found":
+            raise HTTPException(404)
         await asyncio.sleep(self.provisioning_s)
         if await request.is_disconnected():
             self.calls_cut_off += 1
         if workspace["region"] == FULL_REGION:
             raise HTTPException(422, "The region is full.")
         self.workspaces.append(workspace)
+        if fault == "gateway-timeout":  # the workspace exists, but the service is not told
+            raise HTTPException(504)
         return workspace
 
     async def _read_usage(self, account: int, month: int) -> dict:
@@ -209,6 +219,11 @@ class FakeProviders:
         self.app.post("/mail/messages")(self._receive_mail)
         self.app.post("/customer/{status}")(self._receive_webhook)
         self.app.post("/pager")(self._receive_page)
+        self.app.get("/control/records")(self._count_records)
+        self.app.get("/control/mails")(self._list_mails)
+        self.app.get("/control/pages")(self._list_pages)
+        self.app.post("/control/fail-renewal")(self._fail_renewal)
+        self.app.post("/control/break-hosting")(self._break_hosting)
 
     @asynccontextmanager
     async def _deliver_webhooks(self, app: FastAPI):
@@ -226,6 +241,29 @@ class FakeProviders:
 
     async def _receive_page(self, page: dict) -> None:
         self.pages.append(page)
+
+    async def _count_records(self) -> dict:
+        return {
+            "payments": len(self.stripe.find("payment_intent")),
+            "refunds": len(self.stripe.find("refund")),
+            "workspaces": len(self.hosting.workspaces),
+        }
+
+    async def _list_mails(self) -> list[str]:
+        return [mail["template"] for mail in self.mails]
+
+    async def _list_pages(self) -> list[str]:
+        return [page["summary"] for page in self.pages]
+
+    async def _fail_renewal(self) -> dict:
+        """Fail the first subscription's renewal, so that its reminder is due in ten seconds."""
+        subscription = self.stripe.find("subscription")[0]
+        invoice = self.stripe.fail_renewal(subscription, next_attempt=time.time() + 86_400 + 10)
+        return {"invoice": invoice["id"]}
+
+    async def _break_hosting(self, fault: Fault) -> dict:
+        self.hosting.next_fault = fault
+        return {"next_call": fault}
 
 
 if __name__ == "__main__":

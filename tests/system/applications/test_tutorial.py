@@ -14,6 +14,8 @@ from pathlib import Path
 
 import pytest
 
+from tests.support.pages import shows
+
 ROOT = Path(__file__).parents[3]
 
 
@@ -25,16 +27,6 @@ def start(
     )
     stack.callback(process.terminate)
     return process
-
-
-def shows(output: str, expected: list[str]) -> bool:
-    """Return whether the expected lines appear in this order. ``...`` stands for any text."""
-    lines = iter(line.strip() for line in output.splitlines())
-    patterns = [
-        re.escape(line).replace(re.escape(" ..."), ".*").replace(re.escape("..."), ".*")
-        for line in expected
-    ]
-    return all(any(re.fullmatch(pattern, line) for line in lines) for pattern in patterns)
 
 
 def follow_tutorial(tmp_path: Path, binaries: Path) -> None:
