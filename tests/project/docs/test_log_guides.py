@@ -9,11 +9,14 @@ import sys
 from collections.abc import Mapping
 from contextlib import closing
 from pathlib import Path
+from types import SimpleNamespace
 from uuid import UUID, uuid4
 
 import httpx
 import pytest
 from fastapi import FastAPI
+from sqlalchemy import create_engine, select
+from sqlalchemy.orm import sessionmaker
 from starlette.testclient import TestClient
 
 import landed.log
@@ -23,12 +26,9 @@ from landed.log import (
     AggregateKey,
     DeviceQueue,
     Event,
-    NewEvent,
     Read,
-    RetryPolicy,
     Write,
     connect,
-    fingerprint,
 )
 from tests.aggregates.shop import Card, Redeemed, Shop, evolve_card, issue, redeem
 from tests.project.docs.shop import Redemption
@@ -55,23 +55,39 @@ async def stored_values(log) -> list[bytes]:
     return [one.value for batch in (await log.read(Read(KEY))).batches for one in batch.events]
 
 
-async def test_the_aggregates_examples_run():
-    page = Page("docs/log/aggregates.md", FastAPI=FastAPI, connect=landed.log.connect)
-    await page.run("class Card")
-    await page.run("import-7/3")
+def define_cards(monkeypatch) -> Page:
+    """Run the first block of the guide to aggregates as the module ``cards``."""
+    page = Page("docs/log/aggregates.md")
+    page.run_sync("class Card")
+    monkeypatch.setitem(sys.modules, "cards", SimpleNamespace(**page.names))
+    return page
+
+
+def test_the_aggregates_examples_run(monkeypatch, capsys):
+    page = define_cards(monkeypatch)
+    for _ in range(2):
+        page.run_sync("import-7/3")
+        assert capsys.readouterr().out == "gift-1 2 4500\n"
+    page.run_sync("store.history_sync(")
     assert (page["before"].state.cents, len(page["events"])) == (5000, 2)
-    await page.run("def transfer")
+    page.run_sync("def transfer")
     assert (page["payer"].state.cents, page["payee"].state.cents) == (4400, 100)
-    await page["landed"].close()
-    await page.run("def post_redeem")
-    page = Page("docs/log/offline.md", **page.names)
+    page["landed"].close_sync()
+    page.run_sync("def post_redeem")
+    page.run_sync("def post_card")
+    page = Page("docs/reference/offline.md", **page.names)
     page.placeholders["landed://log.example:10000"] = "sqlite:///cards.sqlite"
-    await asyncio.to_thread(lambda: page.run_sync("trusted.db", DeviceQueue=DeviceQueue))
-    transport = httpx.ASGITransport(page["app"])
-    async with httpx.AsyncClient(transport=transport, base_url="http://x") as http:
-        response = await http.post("/cards/gift-1/redeem?cents=1", headers={"Idempotency-Key": "1"})
-    assert response.json() == {"cents": 4699}
-    await page["landed"].close()
+    page.run_sync("trusted.db")
+    http = TestClient(page["app"])
+
+    def post(path: str, key: str):
+        return http.post(path, headers={"Idempotency-Key": key})
+
+    assert post("/cards/gift-1/redeem?cents=1", "1").json() == {"cents": 4699}
+    assert post("/cards/gift-9/redeem?cents=1", "2").status_code == 404
+    (id,) = {post("/cards?cents=7", "3").json() for _ in range(2)}
+    assert page["store"].load_sync(page["cards"][id]).state.cents == 7
+    page["landed"].close_sync()
 
 
 async def test_the_unique_values_example_runs():
@@ -93,21 +109,53 @@ async def test_the_unique_values_example_runs():
     await accounts.close()
 
 
-async def test_the_example_of_aggregate_event_handlers_runs(shop):
-    @shop.landed.effect(key="{id}", on_unknown="incident")
-    async def send_receipt(api, id: str, card: str): ...
+async def test_the_example_of_aggregate_event_handlers_runs():
+    engine = create_engine("sqlite:///shop.sqlite")
+    Redemption.metadata.create_all(engine)
+    app, receipts = Landed("shop", sessions := sessionmaker(engine)), []
 
-    store = Store(shop.landed)
+    @app.effect(key="{id}", on_unknown="incident")
+    async def send_receipt(api, id: str, card: str):
+        receipts.append(card)
+
+    store = Store(app)
     cards = store.aggregate("card", Card(), evolve_card)
     names = {"store": store, "cards": cards, "Redeemed": Redeemed, "send_receipt": send_receipt}
-    page = Page("docs/log/projections.md", **shop.names | AGGREGATE_IMPORTS | names)
-    await page.run("async def record_redemption")
-    async with shop.database():
-        await shop.landed.start()
-        await store.execute(cards["gift-1"], redeem, 0, key=Key.shared("1"))
-        await shop.landed.worker().run_until_idle()
-        assert await shop.column(Redemption.version) == [1]
-        await shop.landed.close()
+    page = Page("docs/log/projections.md", **names, Redemption=Redemption)
+    await page.run("def record_redemption")
+    await app.start()
+    await store.execute(cards["gift-1"], redeem, 0, key=Key.shared("1"))
+    await app.worker().run_until_idle()
+    await app.close()
+    with sessions() as db:
+        assert (db.scalars(select(Redemption.version)).all(), receipts) == ([1], ["gift-1"])
+    engine.dispose()
+
+
+async def test_a_projection_stores_the_loaded_state_and_a_reader_waits_for_it():
+    page = Page("docs/log/projections.md")
+    page.placeholders["@balances.on(cards, Issued)"] = ""
+    await page.run("store.projection(")
+    await page.run("def store_balance")
+    await page.run("def read_balance")
+    page["Base"].metadata.create_all(page["engine"])
+    async with page["landed"].lifespan():
+        for key in "ab":
+            card = page["cards"]["gift-1"]
+            await page["store"].execute(card, page["issue"], 5, key=Key.shared(key))
+        assert await asyncio.to_thread(page["read_balance"], "gift-1") == 10
+    page["engine"].dispose()
+
+
+async def test_a_payment_that_misses_its_deadline_releases_the_seat(capsys):
+    example = (ROOT / "examples/aggregates/process_manager.py").read_text("utf-8")
+    page = Page("docs/log/projections.md")
+    without_handler = example.replace("@store.on(bookings, Placed)", "")
+    exec(compile(without_handler, "process_manager", "exec"), page.names)
+    page.placeholders["minutes=15"] = "microseconds=1"
+    await page.run("deadline=")
+    await page["main"]()
+    assert capsys.readouterr().out == "ann cancelled\nbob cancelled\nfree seats: 2\n"
 
 
 async def test_the_example_of_an_upcast_runs():
@@ -127,7 +175,7 @@ async def test_the_example_of_an_upcast_runs():
 
 
 async def test_the_two_releases_of_a_rename_read_each_others_events():
-    page = Page("docs/log/aggregates.md", **AGGREGATE_IMPORTS, Card=Card)
+    page = Page("docs/reference/aggregates.md", **AGGREGATE_IMPORTS, Card=Card)
     await page.run("not written yet")
     prepared, evolve_prepared = page["Spent"], page["evolve"]
     await page.run("import readable_by_older_code")
@@ -148,7 +196,7 @@ async def test_the_two_releases_of_a_rename_read_each_others_events():
 @pytest.mark.parametrize("cents", [None, -9, 1])
 @pytest.mark.parametrize("amount", [None, -9, 2, 999])
 def test_no_fields_of_a_client_bypass_the_check_or_break_the_upcast_of_a_rename(cents, amount):
-    page = Page("docs/log/aggregates.md", **AGGREGATE_IMPORTS, Card=Card)
+    page = Page("docs/reference/aggregates.md", **AGGREGATE_IMPORTS, Card=Card)
     page.names["Rejected"] = landed.Rejected
     page.run_sync("not written yet")
     store, app = Store(first := Landed("shop", caller="anonymous"), "sqlite:///log"), FastAPI()
@@ -200,41 +248,41 @@ async def test_the_statement_that_backs_up_a_sqlite_log_runs():
         assert await stored_values(backup) == [b"tea"] * 3
 
 
-async def stock_page(log) -> Page:
-    def change_fingerprint(type_major, id, count):
-        return fingerprint("change", ("type", type_major), ("item", id), ("count", count))
-
-    names = {name: getattr(landed.log, name) for name in landed.log.__all__}
-    page = Page("docs/log/writes.md", **names, SIGNS={1: 1}, log=log, key=KEY)
-    await page.run(
-        "class Stock", count_of=lambda one: int(one.value), change_fingerprint=change_fingerprint
-    )
-    for _ in range(2):
-        await page.run(
-            "loop.execute(",
-            CLIENT_ID=str(CLIENT),
-            idempotency_key="1",
-            request_fingerprint=change_fingerprint(1, KEY.id, 3),
-            decide=lambda left: NewEvent(1, b"3"),
-            respond=lambda left, version: left,
-        )
-    return page
+def test_the_log_of_a_sqlite_application_is_a_file_of_its_own():
+    engine = create_engine("sqlite:///shop.sqlite")
+    page = Page("docs/log/storage.md", sessions=sessionmaker(engine))
+    page.run_sync("store = Store(landed)")
+    card = page["store"].aggregate("card", Card(), evolve_card)["gift-1"]
+    assert page["store"].execute_sync(card, issue, 5, key=Key.shared("1")).version == 1
+    page["landed"].close_sync()
+    engine.dispose()
+    assert [path for path in Path().iterdir() if "log" in path.name]
 
 
-async def test_the_example_of_running_a_command_directly_on_the_event_log_stores_its_event():
-    async with await landed.log.connect("memory:") as log:
-        assert (await stock_page(log))["outcome"].result == 3
-        assert await stored_values(log) == [b"3"]
+async def test_the_example_of_a_command_directly_on_the_event_log_recognizes_its_retry(capsys):
+    page = Page("docs/log/writes.md")
+    await page.run("class Stock")
+    await page["main"]()
+    assert capsys.readouterr().out == "7\n7\n"
+
+
+async def test_the_example_of_appending_and_reading_runs(capsys):
+    page = Page("docs/log/writes.md")
+    await page.run("def deposit")
+    await page["main"]()
+    assert capsys.readouterr().out == "1 [b'500']\n"
 
 
 async def test_the_example_of_a_shared_state_on_postgres_runs(postgres_url):
     async with await connect(postgres_url) as log:
-        names = (await stock_page(log)).names
-        page = Page("docs/log/writes.md", **names, policy=RetryPolicy())
+        page = Page("docs/log/writes.md", log=log)
+        await page.run("class Stock")
         page.placeholders["postgresql://app@db/shop"] = postgres_url
-        page.placeholders["policy=policy)"] = "policy=policy); found = await loop.read_state(key)"
+        page.placeholders["policy=policy)"] = (
+            "policy=policy); await loop.execute(sell(3, '1')); found = await loop.read_state(TEA)"
+        )
         await page.run("PostgresProjection(")
-    assert page["found"].state == 3
+    assert page["found"].state == 7
 
 
 def test_the_example_of_a_projection_into_application_tables_runs():
@@ -257,23 +305,24 @@ def test_the_examples_of_the_gateway_and_its_device_run(capsys, monkeypatch):
         )
         return httpx.Response(response.status_code, content=response.content)
 
-    shop = Shop("memory:", caller="anonymous")
+    shop = SimpleNamespace(**define_cards(monkeypatch).names)
     store, card, client = shop.store, shop.cards["gift-1"], TestClient(app := FastAPI())
     monkeypatch.setattr(httpx.HTTPTransport, "handle_request", forward)
-    store.execute_sync(card, issue, 1_000, key=Key.shared("1"))
-    page = Page("docs/log/offline.md", store=store, cards=shop.cards, app=app, Redeemed=Redeemed)
+    store.execute_sync(card, shop.issue, 1_000, key=Key.shared("1"))
+    page = Page("docs/log/offline.md", app=app, uuid4=uuid4)
     page.run_sync("store.offline_gateway(")
     page.run_sync("till.db", user="anonymous", token="")
     http = page["http"]
     with closing(http), DeviceQueue.open("till.db", user="anonymous") as queue:
         queue.save(lambda tx: tx.execute("CREATE TABLE sales (id, product)"))
-        queue.add("gift-1", Redeemed(-5))
+        queue.add("gift-1", shop.Redeemed(-5))
         page.run_sync("def save_sale", queue=queue)
+        page.run_sync("sale_id")
         queue.sync(http)
         page.run_sync("queue.abandon(")
         assert queue.sync(http).left == 0
     assert capsys.readouterr().out.startswith("gift-1 invalid_amount")
-    assert store.load_sync(card).state.cents == 400
+    assert store.load_sync(card).state.cents == 350
     with closing(sqlite3.connect("till.db")) as db:
         assert db.execute("SELECT product FROM sales").fetchall() == [("espresso",)]
 
