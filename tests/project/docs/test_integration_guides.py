@@ -96,8 +96,10 @@ def test_the_outbox_examples_publish_once(shop):
         with shop.sessions.begin() as db:
             page["announce_sale"](db, ["tea"])
         harness.settle()
-        harness.receive(page["stripe"], "checkout.session.completed", {"client_reference_id": "1"})
-        harness.settle()
+        for type, status in (("completed", "unpaid"), ("async_payment_succeeded", "paid")):
+            checkout = {"client_reference_id": "1", "payment_status": status}
+            harness.receive(page["stripe"], f"checkout.session.{type}", checkout)
+            harness.settle()
         assert [astuple(message) for message in harness.published(page["stock"])] == [
             ("order.placed", {"order": 1, "sku": "tea"}, "tea"),
             ("price.changed", {"sku": "tea"}, "tea"),
