@@ -18,6 +18,7 @@ extensions = [
 nitpicky = True
 highlight_language = "text"
 
+myst_enable_extensions = ["alert"]  # > [!WARNING], which GitHub also renders as a box
 myst_heading_anchors = 4  # the same anchors as on GitHub
 myst_url_schemes = ["http", "https", "mailto", "repo"]
 
@@ -27,7 +28,6 @@ autodoc_member_order = "groupwise"
 autodoc_preserve_defaults = True
 maximum_signature_line_length = 80
 napoleon_numpy_docstring = False
-napoleon_use_ivar = True
 python_use_unqualified_type_names = True
 toc_object_entries_show_parents = "hide"
 

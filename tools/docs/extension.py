@@ -13,8 +13,8 @@ from typing import Any
 from docutils import nodes
 from sphinx import addnodes
 from sphinx.application import Sphinx
+from sphinx.domains.python import PyMethod
 from sphinx.environment import BuildEnvironment
-from sphinx.util.inspect import stringify_signature
 from tools.docs import reference
 from tools.docs.related import related_types
 
@@ -47,16 +47,63 @@ def choose_signature(_app: Sphinx, what: str, _name: str, value: Any, *rest: Any
     if what == "class" and signature:
         if issubclass(value, enum.Enum) or signature[1:].startswith(INTERNAL_ARGUMENTS):
             return "", None
-    elif what == "method" and inspect.isfunction(value) and signature:
-        if value.__module__.startswith("httpx"):
-            return "(...)", None
-        if overloads := typing.get_overloads(value):
-            # autodoc misses the overloads of an inherited method, which name its options.
-            fullest = max(map(inspect.signature, overloads), key=lambda one: len(one.parameters))
-            fullest = fullest.replace(parameters=list(fullest.parameters.values())[1:])
-            arguments, _, returns = stringify_signature(fullest).rpartition(" -> ")
-            return arguments, returns
+        return signature.replace("<factory>", "..."), None  # a dataclass's default_factory
+    if what == "method" and inspect.isfunction(value) and value.__module__.startswith("httpx"):
+        return "(...)", None
     return None
+
+
+class Method(PyMethod):
+    """A method whose overloads are shown as the source writes them.
+
+    autodoc turns ``P.args`` into text that Sphinx cannot parse, and misses inherited overloads.
+    """
+
+    def get_signatures(self) -> list[str]:
+        signatures = super().get_signatures()
+        path = signatures[0].partition("(")[0]
+        class_name, _, name = path.rpartition(".")
+        module = sys.modules.get(self.options.get("module", ""))
+        owner = getattr(module, class_name, None)
+        function = getattr(owner, name, None)
+        if not reference.is_defined_here(function):
+            return signatures
+        if overloads := typing.get_overloads(function):
+            signatures = [path + format_as_written(overload) for overload in overloads]
+        elif "~P" in signatures[0]:
+            signatures = [path + format_as_written(function)]
+        return [fill_type_variables(signature, owner) for signature in signatures]
+
+
+class SourceText(str):
+    """An annotation that a signature prints without quotes."""
+
+    __slots__ = ()
+
+    def __repr__(self) -> str:
+        return str(self)
+
+
+def format_as_written(method: Any) -> str:
+    """Return a method's parameters, without ``self``, and its return type."""
+    signature = inspect.signature(method)
+    parameters = [
+        parameter.replace(annotation=SourceText(parameter.annotation))
+        for parameter in list(signature.parameters.values())[1:]
+    ]
+    returns = SourceText(signature.return_annotation)
+    text = str(signature.replace(parameters=parameters, return_annotation=returns))
+    return re.sub(r": P\.(kw)?args", "", text)  # Sphinx would shorten it to "*args: args"
+
+
+def fill_type_variables(signature: str, owner: Any) -> str:
+    """Replace a base class's type variables, so that ``Job.get`` returns ``JobStatus``, not ``S``."""
+    for base in getattr(owner, "__orig_bases__", ()):
+        variables = getattr(typing.get_origin(base), "__parameters__", ())
+        for variable, value in zip(variables, typing.get_args(base), strict=False):
+            if reference.is_defined_here(value):
+                signature = re.sub(rf"[~\w.]*\b{variable.__name__}\b", value.__name__, signature)
+    return signature
 
 
 def adapt_docstring(_app: Sphinx, _what: str, _name: str, value: Any, *rest: Any) -> None:
@@ -124,6 +171,7 @@ def resolve_name(
 
 def setup(app: Sphinx) -> None:
     app.setup_extension("tools.docs.links")
+    app.add_directive_to_domain("py", "method", Method, override=True)
     app.connect("builder-inited", restore_defining_modules)
     app.connect("source-read", expand_markers)
     app.connect("autodoc-process-signature", choose_signature)

@@ -119,7 +119,19 @@ def class_directive(name: str, value: type, names: dict[Any, str]) -> str:
         "   :members:\n   :undoc-members:\n"
         f"   :inherited-members: {', '.join(base.__name__ for base in foreign)}"
         + ("\n   :show-inheritance:" if is_error or set(foreign) & set(names) else "")
+        # The docstring's own section lists these, with their descriptions.
+        + f"\n   :exclude-members: {', '.join(described_names(value, 'Attributes')) or 'none'}"
     )
+
+
+def described_names(value: object, section: str) -> dict[str, str]:
+    """Return the descriptions in a section of a docstring, such as ``Args``, by name."""
+    pattern = rf"^{section}:\n(.*?)(?:^\S|\Z)"
+    match = re.search(pattern, inspect.getdoc(value) or "", re.MULTILINE | re.DOTALL)
+    entries = re.findall(
+        r"^    (\w+): (.*(?:\n        .*)*)", match[1] if match else "", re.MULTILINE
+    )
+    return dict(entries)
 
 
 def exceptions() -> str:
@@ -214,10 +226,7 @@ def command_variables() -> str:
 
 
 def constructor() -> str:
-    section = re.search(
-        r"^Args:\n(.*?)(?:^\S|\Z)", inspect.getdoc(Landed), re.MULTILINE | re.DOTALL
-    )[1]
-    described = dict(re.findall(r"^    (\w+): (.*(?:\n        .*)*)", section, re.MULTILINE))
+    described = described_names(Landed, "Args")
     return table(
         ("Argument", "Description"),
         ((f"`{name}`", prose(described[name])) for name in inspect.signature(Landed).parameters),

@@ -68,13 +68,26 @@ def test_the_docs_site_documents_every_public_python_name_and_cli_command() -> N
 
 
 def test_the_built_docs_site_contains_no_unrendered_markup() -> None:
-    left = re.compile(r"``|:(?:class|meth|func|doc|param)\b:?`|\{py:|<!-- (?:generated|include):")
+    left = re.compile(
+        r"``|:(?:class|meth|func|doc|param)\b:?`|\{py:|<!-- (?:generated|include):|\[![A-Z]+\]"
+    )
     assert [] == [
         f"{page.relative_to(SITE)}: {found}"
         for page in pages()
         if not page.is_relative_to(SITE / "source")
         for found in left.findall(re.sub(r"(?s)<(pre|code)\b.*?</\1>", "", read(page)))
     ]
+
+
+def test_every_signature_in_the_reference_is_parsed() -> None:
+    """Sphinx prints a signature that it cannot parse as one line of raw, fully qualified names."""
+    signatures = [
+        unescape(re.sub("<[^>]+>", "", markup))
+        for page in [SITE / "log/api.html", *SITE.glob("reference/*.html")]
+        for markup in re.findall(r'(?s)<dt class="sig sig-object py".*?</dt>', read(page))
+    ]
+    assert any("run_sync(" in signature for signature in signatures)
+    assert [] == [signature for signature in signatures if re.search("~|<factory>", signature)]
 
 
 @pytest.fixture(scope="module")
