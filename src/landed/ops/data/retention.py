@@ -405,7 +405,7 @@ def has_caused(conn: Connection, condition: ColumnElement[bool]) -> ColumnElemen
 async def expiring_responses(store: KeyStore, *, is_due_now: bool) -> AsyncIterator[None]:
     """Erase expired responses every hour while the block runs, and with ``is_due_now`` at its start."""
 
-    async def erase_every_hour() -> None:
+    async def purge_every_hour() -> None:
         if not is_due_now:
             await asyncio.sleep(_HOUR_S)
         while True:
@@ -417,9 +417,9 @@ async def expiring_responses(store: KeyStore, *, is_due_now: bool) -> AsyncItera
                 )
             await asyncio.sleep(_HOUR_S)
 
-    erasure_task = asyncio.create_task(erase_every_hour())
+    purge_task = asyncio.create_task(purge_every_hour())
     try:
         yield
     finally:
-        erasure_task.cancel()
-        await asyncio.wait([erasure_task])
+        purge_task.cancel()
+        await asyncio.wait([purge_task])
