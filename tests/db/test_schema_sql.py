@@ -4,23 +4,22 @@ from __future__ import annotations
 
 import asyncio
 import re
-import sqlite3
-import subprocess
 import sys
-from contextlib import closing
-from uuid import uuid4
 
 import pytest
-from sqlalchemy import NullPool, create_engine, make_url, select
+from sqlalchemy import NullPool, create_engine, select
 
 from landed import ConfigurationError
 from landed.db.migrations import CORE
 from landed.testing import deliver, invariants, settle
 from tests.db.frozen.shop import Shop
 from tests.support import forked
+from tests.support.database_tools import databases, query  # noqa: F401
 from tests.support.freeze_schema import ROWS, SQL, TABLE_SETS, states_of, use
 from tests.support.internals import IncompatibleStorageError, run
 from tests.support.pages import Page
+
+# ruff: noqa: F811  # the fixture `databases`
 
 pytestmark = pytest.mark.slow
 
@@ -30,79 +29,7 @@ CHANGED = (
 )
 
 
-class Databases:
-    """Creates empty databases and roles, and uses the database's own tools on them."""
-
-    def __init__(self, folder, cluster):
-        self.folder, self.cluster = folder, cluster
-        self.dialect = "sqlite" if cluster is None else "postgresql"
-        self.names = []
-
-    def create(self):
-        if self.cluster is None:
-            return f"sqlite:///{self.folder}/{uuid4().hex}.db"
-        self.names.append(self.cluster.create())
-        return self.cluster.url(self.names[-1])
-
-    def role(self, prefix="app"):
-        name = f"{prefix}_{uuid4().hex}"
-        self.cluster.execute('CREATE ROLE "{}" LOGIN'.format(name.replace('"', '""')))
-        return name
-
-    def execute(self, url, script):
-        if self.cluster is None:
-            with closing(sqlite3.connect(make_url(url).database)) as conn:
-                conn.executescript(script)
-        else:
-            self._tool("psql", url, "--no-psqlrc", "--set=ON_ERROR_STOP=1", input=script)
-
-    def catalog(self, url):
-        """Return every definition, privilege and recorded version, without the names of Alembic."""
-        versions = "SELECT tables, version FROM landed_migrations ORDER BY 1, 2 DESC"
-        if self.cluster is None:
-            rows = query(url, "SELECT sql FROM sqlite_master WHERE tbl_name LIKE 'landed%'")
-            found = sorted(" ".join((sql or "").split()) for (sql,) in rows)
-        else:
-            dump = self._tool("pg_dump", url, "--schema-only", "--schema=landed")
-            found = [line for line in dump.splitlines() if not line.startswith(("--", "\\"))]
-            versions = versions.replace("landed_", "landed.landed_").replace(
-                "ORDER", "UNION SELECT part, number FROM landed.landed_schema ORDER"
-            )
-        return found, dict(reversed(query(url, versions)))
-
-    def dump(self, url):
-        """Return every definition and every row."""
-        if self.cluster is None:
-            with closing(sqlite3.connect(make_url(url).database)) as conn:
-                return list(conn.iterdump())
-        return [
-            line for line in self._tool("pg_dump", url).splitlines() if not line.startswith("\\")
-        ]
-
-    def _tool(self, name, url, *arguments, **options):
-        command = [self.cluster.binaries / name, url.replace("+psycopg", ""), *arguments]
-        done = subprocess.run(
-            command, capture_output=True, text=True, timeout=120, check=False, **options
-        )
-        assert (done.returncode, done.stderr) == (0, "")
-        return done.stdout
-
-
-@pytest.fixture(params=["sqlite", "postgres"])
-def databases(request, tmp_path):
-    cluster = request.getfixturevalue("postgres_cluster") if request.param == "postgres" else None
-    made = Databases(tmp_path, cluster)
-    yield made
-    for name in made.names:
-        cluster.drop(name)
-
-
 on_postgres = pytest.mark.parametrize("databases", ["postgres"], indirect=True)
-
-
-def query(url, statement):
-    with create_engine(url, poolclass=NullPool).connect() as conn:
-        return [tuple(row) for row in conn.exec_driver_sql(statement)]
 
 
 def as_role(url, role):

@@ -16,7 +16,8 @@ from landed import Key
 from landed.testing import deliver, invariants, settle
 from tests.aggregates.shop import issue
 from tests.db.frozen.shop import Shop
-from tests.db.test_schema_sql import databases, migrated, start  # noqa: F401
+from tests.db.test_schema_sql import migrated, start
+from tests.support.database_tools import databases  # noqa: F401
 from tests.support.internals import IncompatibleStorageError, run
 
 pytestmark = pytest.mark.slow
