@@ -63,18 +63,9 @@ def test_an_inconsistent_contract_is_rejected_with_an_explanation(contract, sent
     assert str(raised.value).startswith("The contract of acme is invalid: ")
 
 
-def test_a_contract_with_weak_guarantees_produces_warnings():
-    warnings = " ".join(
-        check(
-            replace(
-                SAFE,
-                key=KeySupport(same_key="replays_first_result"),
-                lookup=Lookup(absence="quiescence", quiescence=5.0),
-            )
-        )
-    )
-    for word in ("not known", "contractual"):
-        assert word in warnings
+def test_a_key_without_a_retention_period_produces_a_warning():
+    (warning,) = check(replace(SAFE, key=KeySupport(same_key="replays_first_result")))
+    assert "not known" in warning
 
 
 def test_a_contract_description_shows_given_documentation_fields_and_marks_others_not_recorded():

@@ -641,10 +641,6 @@ def _list_warnings(contract: Contract) -> list[str]:
     warnings = []
     if contract.key is not None and contract.key.retention is None:
         warnings.append("the retention period of idempotency keys is not known")
-    if contract.lookup is not None and contract.lookup.absence == "quiescence":
-        warnings.append(
-            "absence relies on quiescence, so it is reported as contractual, not proven"
-        )
     return warnings
 
 
