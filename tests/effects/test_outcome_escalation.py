@@ -15,6 +15,7 @@ from landed import ConfigurationError, Found, NotFound, Rejected
 from landed.db.tables import attempts, audit_log, incidents, tasks
 from landed.effects import Contract, StatusMap
 from landed.providers import Smtp, Stripe
+from landed.testing import harness
 from tests.effects.test_next_step import DAY, Shop
 from tests.support.databases import on_sqlite
 from tests.support.internals import effects, run
@@ -197,6 +198,29 @@ async def test_a_retried_unknown_outcome_alerts_nobody_and_reaches_done_at_its_d
             0,
             [],
         )
+
+
+@on_sqlite
+@pytest.mark.slow
+@pytest.mark.parametrize("status", [401, 500])
+@pytest.mark.parametrize(("has_done", "has_deadline"), [(True, True), (True, False), (False, True)])
+async def test_a_deadline_with_a_done_function_replaces_the_default_limit_of_attempts(
+    app_db, status, has_done, has_deadline
+):
+    shop = Shop(app_db)
+    send = shop.effect(on_unknown="retry", has_done=has_done)
+    with shop.sessions.kw["bind"].begin() as conn:
+        async with harness(shop.landed, conn) as world:
+            world.respond(send, httpx.Response(status))
+            shop.enqueue(send.options(deadline=timedelta(hours=5)) if has_deadline else send, 7)
+            await world.settle(after=timedelta(hours=6))
+            attempt_count = len(world.sent(send))
+    if has_done and has_deadline:
+        assert attempt_count > 20
+        assert received(shop) == [("7", False if status == 401 else None, None)]
+        assert app_db.count(incidents) == 0
+    else:
+        assert attempt_count == 20
 
 
 @on_sqlite

@@ -55,9 +55,10 @@ class EffectOptions(LimitOptions, total=False):
         on_unknown: What to do if Landed cannot find out whether the write happened, as
             after a timeout. ``"incident"`` (at most once) leaves the decision to an
             operator. ``"retry"`` (at least once) runs the function again, for up to
-            20 attempts, and alerts nobody meanwhile. At the call's ``deadline``, ``done``
-            receives ``succeeded=None``. Without ``done``, or after the last attempt, an incident
-            opens. Required if the function uses neither its first argument nor
+            20 attempts, and alerts nobody meanwhile. After the last attempt, an incident opens.
+            With a ``deadline`` and a ``done`` function, it is retried until that deadline
+            instead, and ``done`` then receives ``succeeded=None``.
+            Required if the function uses neither its first argument nor
             ``via``. Otherwise the default is ``"incident"``.
         retry_on: Exception classes, or a function of the exception, that prove that
             nothing was executed. The effect is retried. A class matches neither its subclasses

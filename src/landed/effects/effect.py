@@ -6,6 +6,7 @@ import asyncio
 import inspect
 import json
 import logging
+import sys
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, replace
@@ -723,7 +724,7 @@ class Effect(TaskDefinition[Result], Generic[P]):
         """
         return self._lookup is not None
 
-    def adjust(self, contract: Contract) -> Contract:
+    def adjust(self, contract: Contract, *, has_deadline: bool = False) -> Contract:
         """Return a copy of an API contract, updated with this effect's current settings.
 
         The settings are the timeout, the retry limit, and the ``lookup`` and ``tombstone``
@@ -739,6 +740,8 @@ class Effect(TaskDefinition[Result], Generic[P]):
         if limits.retries is not None:
             fields["max_attempts"] = limits.retries + 1
             fields["max_sends"] = limits.retries + 1
+        elif has_deadline and self._retries_until_deadline:
+            fields["max_attempts"] = sys.maxsize
         if contract.lookup is None and self.contract.lookup is not None:
             fields["lookup"] = self.contract.lookup
         if contract.tombstone is None and self.contract.tombstone is not None:
@@ -749,6 +752,17 @@ class Effect(TaskDefinition[Result], Generic[P]):
         if statuses is not contract.statuses:
             fields["statuses"] = statuses
         return replace(contract, **fields) if fields else contract
+
+    @property
+    def _retries_until_deadline(self) -> bool:
+        """Whether a call's deadline replaces the default limit of attempts.
+
+        Otherwise an outage would open an incident before ``done`` could handle it at the deadline.
+        """
+        has_default_limit = self.contract.max_attempts == Contract().max_attempts
+        return (
+            self.contract.tolerates_duplicates and bool(self._done_functions) and has_default_limit
+        )
 
     def result(self, effect: EffectView) -> Result:
         """Convert an effect's database row to the ``Result`` that application code receives.

@@ -131,10 +131,10 @@ class _Episodes:
     def hanging_endpoint(self) -> Iterator[Data]:
         """A recipient fails for more than ten attempts, or until the deadline."""
         self._add_effect("e75", "post", has_done=self._pick_risk(True, False), on_unknown="retry")
-        deadline = self._pick(None, 1500)
+        deadline = self._pick(None, 1500, 5 * 3600)  # the last one outlasts 20 attempts
         yield Fail("post", self._pick("drop", "lose", "error", "late"), OUTAGE)
         yield Enqueue("e75", 25, deadline=deadline, is_relative=self._pick(False, True))
-        yield Wait(3600, 4) if deadline else Wait(12 * 900, 12)
+        yield Wait(deadline + 2100, 4 + deadline // 720) if deadline else Wait(12 * 900, 12)
         yield self._pick_risk(Wait(1), Cancel("e75", 25))
         yield from (Heal(), Wait(1800, 2))
 

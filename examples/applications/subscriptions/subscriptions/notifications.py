@@ -45,8 +45,8 @@ async def notify(db: AsyncSession, account: Account, type: str, data: dict) -> N
     await send_webhook.options(deadline=timedelta(hours=12)).later(db, event, account.id, body)
 
 
-# There are enough retries for the deadline to come first, which pages nobody.
-@landed.effect(customers, key="{event}", on_unknown="retry", fail_on=GONE, retries=200, timeout=15)
+# With a deadline and a `done` function, a failing endpoint pages nobody.
+@landed.effect(customers, key="{event}", on_unknown="retry", fail_on=GONE, timeout=15)
 async def send_webhook(api: ApiClient, event: str, account: int, body: str) -> None:
     async with sessions() as db:
         recipient = await db.get_one(Account, account)

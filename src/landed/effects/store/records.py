@@ -823,4 +823,6 @@ def bound_contract(conn: Connection, registry: Registry, effect: EffectView) -> 
             return None
         contracts_by_digest[effect.contract_digest] = contract
     definition = effects_of(registry).definitions.get((effect.api, effect.function))
-    return contract if definition is None else definition.adjust(contract)
+    if definition is None:
+        return contract
+    return definition.adjust(contract, has_deadline=effect.not_after is not None)
