@@ -131,6 +131,7 @@ async def refunded(result, db: AsyncSession) -> None:
     order.state = {True: "refunded", False: "refund refused", None: "unknown"}[result.succeeded]
 
 
+# This shop accepts only cards. For delayed payment methods, see docs/guides/webhooks.md.
 @stripe.on("checkout.session.completed")
 async def paid(event: ReceivedEvent, db: AsyncSession) -> None:
     order_id = int(event.object["client_reference_id"])

@@ -25,6 +25,8 @@ def test_every_module_that_the_docs_name_exists() -> None:
     known = {"/".join(path.parts[-depth:]) for path in modules for depth in range(1, 9)}
     known.add("env.py")  # Alembic's, in the reader's application
     texts = [path for path in tracked() if path.suffix == ".md" or path in SOURCES]
+    # These pages name the files that the reader creates.
+    texts = [path for path in texts if path.parent != ROOT / "docs/frameworks"]
     assert [] == [
         f"{path.relative_to(ROOT)}: {name}"
         for path in texts

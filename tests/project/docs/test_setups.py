@@ -4,6 +4,7 @@ import os
 import sys
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, contextmanager, nullcontext
+from datetime import timedelta
 from types import SimpleNamespace
 from uuid import UUID
 
@@ -34,21 +35,34 @@ NAMES = {
 
 def test_the_readme_shop_example_runs_without_extra_imports():
     page = Page("README.md")
+    invoices = []
     page.run_sync("def place")
-    refunds = []
-    page.run_sync("def refund", refund_and_notify=lambda pk: refunds.append(pk) or {"id": pk})
-    page.run_sync("def capture")
+    page.run_sync("def archive")
+    page.run_sync("def refunded")
+    page.run_sync("def cancel")
+    page.run_sync("def send_invoice", create_and_mail_invoice=lambda pk: invoices.append(pk) or {})
+
+    def state():
+        with page["sessions"]() as db:
+            return db.get_one(page["Order"], 1).state
+
     with page["engine"].begin() as conn, harness_sync(page["landed"], conn) as harness:
         client = TestClient(page["app"])
         for _ in range(2):
-            assert client.post("/orders?item=tea", headers=KEY).json() == {"id": 1}
-            assert client.post("/orders/1/refund", headers={"Idempotency-Key": "2"}).is_success
-        assert refunds == [1]
-        checkout = {"client_reference_id": "1", "payment_intent": "pi_1"}
-        harness.respond(page["capture"], httpx.Response(200, json={"id": "pi_1"}))
-        harness.receive(page["stripe"], "checkout.session.completed", checkout)
+            assert client.post("/orders?card=pm_card_visa", headers=KEY).json() == {"id": 1}
+            assert client.post("/orders/1/invoice", headers={"Idempotency-Key": "2"}).is_success
+        harness.respond(page["charge"], httpx.Response(200, json={"id": "pi_1"}))
         harness.settle()
-        assert page["capture"].get_sync(1).succeeded
+        assert (invoices, len(harness.requests), state()) == ([1], 1, "paid")
+
+        client.post("/orders/1/delivery")
+        harness.receive(page["stripe"], "charge.refunded", {"metadata": {"order": "1"}})
+        harness.settle()
+        assert state() == "refunded"
+        client.post("/orders/1/cancellation")
+        harness.settle(after=timedelta(days=31))
+        assert [message.data for message in harness.published(page["warehouse"])] == [{"order": 1}]
+        assert state() == "archived"
     page["engine"].dispose()
 
 

@@ -28,6 +28,7 @@ def expire(order: int):
     Order.objects.filter(pk=order, state="new").update(state="expired")
 
 
+# This shop accepts only cards. For delayed payment methods, see docs/guides/webhooks.md.
 @stripe.on("checkout.session.completed", atomic=True)
 def paid(event):  # its rows, its effects and "handled" are one commit
     order = Order.objects.select_for_update().get(pk=event.object["client_reference_id"])

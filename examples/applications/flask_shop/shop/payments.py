@@ -7,6 +7,7 @@ from shop.models import Order
 stripe = landed.webhooks(Stripe())
 
 
+# This shop accepts only cards. For delayed payment methods, see docs/guides/webhooks.md.
 @stripe.on("checkout.session.completed", atomic=True)
 def paid(event):
     order = db.session.get_one(
