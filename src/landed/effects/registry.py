@@ -24,7 +24,7 @@ class EffectDefinition(Protocol):
     api: Api | None
     done_handlers: dict[str, Callable[..., object]]
 
-    def adjust(self, contract: Contract) -> Contract:
+    def adjust(self, contract: Contract, *, has_deadline: bool = False) -> Contract:
         """Return a stored contract, updated with the effect's current settings."""
         ...
 
