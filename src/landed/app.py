@@ -96,8 +96,8 @@ class Landed:
         duplicate_wait: How long a duplicate waits for the first call with its key, before it gets a 409.
             A ``timedelta`` or seconds, from 0 to 1 day.
         unknown_after: The time after which a request under ``once`` that has not ended is reported as
-            unknown. Set it above the duration of your slowest route. Only a route with
-            ``on_unknown="retry"`` can then start again. A ``timedelta`` or seconds, from 0 to 1 day.
+            unknown. If it responds later, the report is withdrawn. Only a route with
+            ``on_unknown="retry"`` can start again in between. A ``timedelta`` or seconds, from 0 to 1 day.
         auto_migrate: Create missing tables on first use. With ``False``, run ``landed migrate
             --database URL`` before you start the application.
         response_ttl: How long stored responses are retained, as a ``timedelta`` or seconds, 0 or more.

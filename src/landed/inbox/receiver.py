@@ -273,8 +273,8 @@ class Receiver:
                 response = self._commit_alone(admitted)
             _trace_response(update_span, response)
         if isinstance(response, RejectedDelivery):
-            self.reject(response, endpoint)
-        return response
+            return self.reject(response, endpoint)
+        return self._acknowledge(endpoint, response.items)
 
     def _verifier_without_writes(self) -> DeliveryVerifier:
         # Creating the full verifier writes, which on SQLite would wait for the caller's transaction.

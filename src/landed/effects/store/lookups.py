@@ -109,11 +109,7 @@ def record_lookup(
         assert isinstance(outcome, Absent), "only a final absence allows a retry"
         values |= {"is_absence_final": True, "key_known_since": None, "certainty": certainty.value}
     if not try_transition(db.conn, effect, to, values):
-        current = view(db.conn, effect.effect_id)
-        assert current is not None, (
-            "an effect outlives its attempts and lookups by the retention period"
-        )
-        return ReconciliationResult(current.state, is_terminal=current.state in TERMINAL)
+        return _read_result(db, effect)
     state_changes.after_move(db, effect, contract, to, delays=delays)
     return ReconciliationResult(to, is_terminal=to in TERMINAL)
 
@@ -149,9 +145,19 @@ def record_tombstone(
         "first_unknown_attempt": None,
         **state_changes.terminal_values(db, None, Certainty.PROVEN),
     }
-    if try_transition(db.conn, effect, transition.to, values):
-        state_changes.after_move(db, effect, contract, transition.to, delays=delays)
+    if not try_transition(db.conn, effect, transition.to, values):
+        return _read_result(db, effect)
+    state_changes.after_move(db, effect, contract, transition.to, delays=delays)
     return ReconciliationResult(transition.to, is_terminal=True)
+
+
+def _read_result(db: AppConnection, effect: EffectView) -> ReconciliationResult:
+    """Return the state of an effect that another transaction has changed meanwhile."""
+    current = view(db.conn, effect.effect_id)
+    assert current is not None, (
+        "an effect outlives its attempts and lookups by the retention period"
+    )
+    return ReconciliationResult(current.state, is_terminal=current.state in TERMINAL)
 
 
 def _trigger_of(outcome: LookupOutcome) -> EffectTrigger:
