@@ -172,8 +172,11 @@ async def check_history(db: AppDb, seed: int) -> None:
             except PayloadMismatchError:
                 created = None
             except KeyEndedError:
-                created = False if key == "bad" else "ended"
-            assert created == (is_new if is_same else None), (kind, key)
+                created = "ended"
+            if kind == "effect" and key == "bad" and (kind, key) in shop.executed:
+                assert created == "ended"  # a rejected key is refused, whatever its arguments are
+            else:
+                assert created == (is_new if is_same else None), (kind, key)
 
         shop.enqueue(shop.export.options(after=timedelta(days=3650)).later, "next year")
         for _ in range(50):
