@@ -1,6 +1,7 @@
 """Which outcomes of an effect reach an operator, and which reach only the application."""
 
 import asyncio
+import smtplib
 import socket
 import sys
 import threading
@@ -10,6 +11,7 @@ from types import SimpleNamespace
 import httpx
 import pytest
 from sqlalchemy import select, update
+from sqlalchemy.orm import Session
 
 from landed import ConfigurationError, Found, NotFound, Rejected
 from landed.db.tables import attempts, audit_log, incidents, tasks
@@ -161,6 +163,47 @@ async def test_done_calls_wait_behind_a_held_ordered_effect_which_can_only_be_ac
         assert (len(shop.requested), received(shop), actions(incident)) == (2, [], ["accept"])
         assert await shop.resolve(incident, "accept") == 200
         assert received(shop) == [("7/1", False, 404), ("7/2", True, 200)]
+
+
+def refuse_recipient(code, reply):
+    return smtplib.SMTPRecipientsRefused({"ann@example.org": (code, reply)})
+
+
+@on_sqlite
+@pytest.mark.parametrize(
+    ("error", "fail_on", "is_held"),
+    [
+        (refuse_recipient(550, b"5.1.1 <ann@example.org>: user unknown"), None, False),
+        (refuse_recipient(550, b"no such user"), None, False),
+        (refuse_recipient(554, b"5.7.1 <ann@example.org>: Relay access denied"), None, True),
+        (refuse_recipient(550, b"5.1.8 Sender address rejected"), None, True),
+        (smtplib.SMTPDataError(550, b"5.4.5 Daily user sending limit exceeded"), None, True),
+        (smtplib.SMTPDataError(554, b"spam"), smtplib.SMTPDataError, False),
+    ],
+)
+async def test_only_a_refused_recipient_reaches_done_and_other_smtp_refusals_wait_for_a_retry(
+    app_db, error, fail_on, is_held
+):
+    shop = Shop(app_db)
+    errors = [error]
+
+    @shop.landed.effect(Smtp(), key="{order}", on_unknown="retry", fail_on=fail_on)
+    def mail(api, order: int):
+        if errors:
+            raise errors.pop()
+
+    @mail.done
+    def mailed(result, db: Session):
+        shop.results.append(result.succeeded)
+
+    async with shop:
+        shop.enqueue(mail, 7)
+        await shop.work()
+        if is_held:
+            (incident,) = app_db.incidents()
+            assert (shop.results, actions(incident)) == ([], ["retry", "accept"])
+            assert await shop.resolve(incident, "retry") == 200
+        assert (shop.results, app_db.incidents()) == ([is_held], [])
 
 
 # --- on_unknown="retry"

@@ -81,8 +81,8 @@ def check_secret(secret: bytes, where: str) -> None:
     if len(secret) < SECRET_BYTES_MIN:
         raise ConfigurationError(
             f"{where} has {len(secret)} bytes, but at least {SECRET_BYTES_MIN} are required. "
-            "Generate a new secret, for example with secrets.token_hex(32), "
-            "and set it on both sides."
+            "Copy the complete secret from the provider. If you choose it yourself, generate one "
+            "with secrets.token_hex(32), and set it on both sides."
         )
 
 

@@ -311,7 +311,9 @@ class Smtp(Api):
     """A mail server, reached with ``smtplib`` or Django's ``send_mail``.
 
     The function sends one message, as its last call, and its effect sets ``on_unknown``. The errors of
-    ``smtplib`` that prove that the message was not accepted are added to ``retry_on`` and ``fail_on``.
+    ``smtplib`` that prove that the message was not accepted are retried if they are temporary. A refusal of the
+    recipient's address reaches ``done``. Any other permanent refusal, such as an exceeded quota, is held for
+    an operator, unless it matches ``fail_on``.
 
     Args:
         name: Identifies the API. It must not change after deployment.

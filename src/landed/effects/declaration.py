@@ -16,8 +16,9 @@ import msgspec
 from landed._internal.errors import ConfigurationError, NotSentError, Rejected
 from landed.effects.api import Api, Smtp, format_error
 from landed.effects.call.sdk_errors import (
+    find_smtp_rejection,
     includes_lost_responses,
-    is_smtp_rejection,
+    is_bad_recipient,
     is_smtp_unsent,
     iter_causes,
     status_of_error,
@@ -132,10 +133,10 @@ class OutcomeDeclaration:
         self.expected_statuses = frozenset(map(str, api.expected_statuses | self._fail_statuses))
         self._is_fail_on_class = isinstance(fail_on, type | tuple)
         self._retry_on = [self._compile("retry_on", retry_on, may_be_lost=on_unknown == "retry")]
-        self._fail_on = [self._compile("fail_on", fail_on, may_be_lost=False)]
-        if isinstance(api, Smtp):
+        self._fail_on = self._compile("fail_on", fail_on, may_be_lost=False)
+        self._is_smtp = isinstance(api, Smtp)
+        if self._is_smtp:
             self._retry_on.append(lambda error, _: is_smtp_unsent(error))
-            self._fail_on.append(lambda error, _: is_smtp_rejection(error))
         self._check_observable(function, api, is_ordered=is_ordered)
 
     def _check_statuses(self, api: Api) -> None:
@@ -143,8 +144,8 @@ class OutcomeDeclaration:
         for code in sorted(self._fail_statuses):
             if isinstance(api, Smtp):
                 raise ConfigurationError(
-                    f"{where}: SMTP has no HTTP status, and its refusals already reach done. "
-                    f"Remove {code}."
+                    f"{where}: SMTP has no HTTP status, and a refused recipient already reaches "
+                    f"done. Remove {code}, or pass an exception class such as smtplib.SMTPDataError."
                 )
             if not 400 <= code < 500 or code == 408:
                 raise ConfigurationError(
@@ -283,10 +284,14 @@ class OutcomeDeclaration:
             code = status_of_error(cause)
             if code in self._fail_statuses and not is_unknown:
                 return RejectedByApi(_encode_error(cause), str(code))
-            if any(matches(cause, is_unknown) for matches in self._fail_on):
+            if self._fail_on(cause, is_unknown):
                 if is_temporary:
                     return NotSent(format_error(cause))
                 return RejectedByApi(_encode_error(cause), type(cause).__name__[:32])
+            if self._is_smtp and (reply_code := find_smtp_rejection(cause)):
+                return RejectedByApi(
+                    _encode_error(cause), str(reply_code), is_expected=is_bad_recipient(cause)
+                )
             cause = wrapped_by(cause)
         return None
 

@@ -121,7 +121,7 @@ class Result:
             has started), ``sending``, ``retry`` (not executed, and waiting for a retry), ``accepted`` (the
             API has the request, and no result yet), ``unknown`` (an attempt may have been executed) or
             ``parked`` (not executed, and waiting for an operator).
-        status_code: The HTTP status of the response that ended the effect, such as 402. ``None`` if
+        status_code: The HTTP status or SMTP reply code that ended the effect, such as 402. ``None`` if
             Landed saw no such response, and after the retention period.
     """
 

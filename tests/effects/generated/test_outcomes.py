@@ -68,6 +68,8 @@ def find_violations(
 def is_rejection_expected(provider: Provider) -> bool:
     """Return whether the function declares the provider's last response as a business refusal."""
     case = provider.case
+    if case.client in grammar.MAIL and case.errors != "refuse":
+        return provider.history[-1] != "400"  # the message was refused, and not its recipient
     if case.declares_errors or case.errors == "refuse":
         return True
     return provider.history[-1] != "400" or case.expects_400

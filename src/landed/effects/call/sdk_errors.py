@@ -7,6 +7,7 @@ can only make an outcome unknown. The exception is smtplib, whose meaning ``Smtp
 from __future__ import annotations
 
 import errno
+import re
 import smtplib
 import socket
 import ssl
@@ -32,6 +33,11 @@ _CONNECT_TIMEOUTS: Final = frozenset(
 _SMTP_BEFORE_DATA: Final = frozenset(
     {"connect", "ehlo", "helo", "starttls", "login", "mail", "rcpt"}
 )
+_ENHANCED_STATUS: Final = re.compile(r"\b5\.\d{1,3}\.\d{1,3}\b")
+_BAD_RECIPIENT_STATUSES: Final = frozenset(
+    {"5.1.1", "5.1.2", "5.1.3", "5.1.4", "5.1.6", "5.1.10", "5.2.1", "5.2.2"}
+)
+"""The address is unknown, invalid or moved, or its mailbox is disabled or full (RFC 3463 and 7505)."""
 _CONNECTING_FUNCTIONS: Final = _SMTP_BEFORE_DATA | {"connect_tcp", "start_tls"}
 _NETWORK_MODULES: Final = frozenset(
     {"aiohttp", "http", "httpcore", "httpcore2", "smtplib", "urllib3"}
@@ -156,9 +162,22 @@ def is_smtp_unsent(error: BaseException) -> bool:
     return is_greeting or bool(calls & _SMTP_BEFORE_DATA) or 400 <= code < 500 or code == 530
 
 
-def is_smtp_rejection(error: BaseException) -> bool:
-    """Return whether the mail server rejected the message permanently."""
-    return 500 <= _smtp_code(error) < 600
+def find_smtp_rejection(error: BaseException) -> int | None:
+    """Return the reply code with which a mail server rejected the message permanently, if it did."""
+    code = _smtp_code(error)
+    return code if 500 <= code < 600 else None
+
+
+def is_bad_recipient(error: BaseException) -> bool:
+    """Return whether a mail server refused the recipients, and gave no other reason than their addresses.
+
+    Any other rejection may be the sender's problem, such as a quota or a denied relay.
+    """
+    if not isinstance(error, smtplib.SMTPRecipientsRefused):
+        return False
+    replies = [repr(reply) for _, reply in error.recipients.values()]
+    statuses = {match[0] for reply in replies if (match := _ENHANCED_STATUS.search(reply))}
+    return statuses <= _BAD_RECIPIENT_STATUSES
 
 
 def _smtp_code(error: BaseException) -> int:

@@ -97,7 +97,8 @@ class ObservedAttempt:
     @property
     def names_rejection(self) -> bool:
         """Whether the function raised ``Rejected``, or an exception that matches ``fail_on``."""
-        return isinstance(self.declared, RejectedByApi) or isinstance(self.claim, RejectedByApi)
+        is_declared = isinstance(self.declared, RejectedByApi) and self.declared.is_expected
+        return is_declared or isinstance(self.claim, RejectedByApi)
 
     def expects_rejection(self, code: str) -> bool:
         """Return whether a rejection with this status is a business refusal, and not a possible bug."""
