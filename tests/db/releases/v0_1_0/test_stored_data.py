@@ -63,6 +63,9 @@ def test_unfinished_work_completes_once_and_repeated_work_is_recognized(upgraded
 
     for order in ORDERS:
         shop.request_work(harness, order)
+    with shop.sessions.begin() as db:  # these must wait behind the stored work of their keys
+        shop.notify.later(db, "third", customer=7)
+        shop.stock.publish(db, "stock.changed", {"order": "new"}, key="tea")
     harness.settle(after=timedelta(days=2))
 
     steps = ("place", "refund", "webhook", "message", "pack", "reindex", "count", "export")
@@ -77,12 +80,13 @@ def test_unfinished_work_completes_once_and_repeated_work_is_recognized(upgraded
     assert Counter(executed) == Counter([
         *(f"charge {order}" for order in (*ORDERS, "lost", "throttled", "delayed")),
         *(f"label {order}" for order in (*ORDERS, "lost")),
-        *("notify first", "notify second", "thank interrupted"),
+        *("notify first", "notify second", "notify third", "thank interrupted"),
     ])  # fmt: skip
-    assert executed.index("notify first") < executed.index("notify second")
+    notices = [name for name in executed if name.startswith("notify")]
+    assert notices == ["notify first", "notify second", "notify third"]
     assert shop.thank.get_sync("interrupted").succeeded is True
     published = [message.data["order"] for message in harness.published(shop.stock)]
-    assert published == ["waiting", "behind"]
+    assert published == ["waiting", "behind", "new"]
 
 
 def test_retried_requests_get_their_stored_responses(upgraded_shop):
