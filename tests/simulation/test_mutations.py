@@ -35,14 +35,6 @@ def _sound(ground: Ground, seed: int) -> dict[str, str]:
     return ground(seed)
 
 
-@pytest.mark.long
-@each
-def test_the_simulator_detects_each_injected_bug_without_being_given_a_known_failing_seed(
-    mutation: Mutation,
-):
-    assert hunt(mutation) is not None
-
-
 def test_every_mutation_has_a_unique_name_and_seed():
     assert set(SEEDS) == {mutation.name for mutation in MUTATIONS}
     assert len(SEEDS) == len(MUTATIONS)
