@@ -83,7 +83,10 @@ def without_landed(program: Program) -> tuple[Response, World]:
 def runs_again(program: Program, response: Response) -> bool:
     """Return whether ``run`` has stored nothing: neither a value nor a final rejection."""
     is_rejected = (program.ending, response.status) == ("reject 402", 402)
-    return program.mode == "run" and response.status >= 400 and not is_rejected
+    # A documented limit: on SQLite, ATOMIC_REQUESTS rolls the stored rejection back.
+    is_rolled_back = program.owner == "atomic_requests" and not programs.IS_POSTGRES
+    is_final = is_rejected and not is_rolled_back
+    return program.mode == "run" and response.status >= 400 and not is_final
 
 
 def asks_for_retry(response: Response) -> bool:

@@ -152,6 +152,7 @@ async def run_cases(
     arguments += [" ".join(case.name for case in cases if case.is_cancelled)]
     arguments += [" ".join(case.name for case in cases if case.has_deadline)]
     counts: Counter[str] = Counter()
+    timeout_s = max(220, 3 * len(cases))
     try:
         while True:
             with forked.Popen(
@@ -162,7 +163,7 @@ async def run_cases(
                 env={**os.environ, "LANDED_DIGEST_KEY": DIGEST_KEY.decode(), "NO_PROXY": "*"},
             ) as worker:
                 try:
-                    output, _ = await asyncio.to_thread(worker.communicate, timeout=220)
+                    output, _ = await asyncio.to_thread(worker.communicate, timeout=timeout_s)
                 finally:
                     worker.kill()
             if worker.returncode != -signal.SIGKILL:
