@@ -74,11 +74,20 @@ def scope_of(application: str, caller: str | None, tenant: str | None = None) ->
 
 
 @contextmanager
-def reporting_outages() -> Iterator[None]:
-    """Convert a temporary database failure in the block to a 503, after which the same key may be retried."""
+def reporting_outages(*orm_errors: type[Exception]) -> Iterator[None]:
+    """Convert a temporary database failure in the block to a 503, after which the same key may be retried.
+
+    ``orm_errors`` are the classes in which another ORM than SQLAlchemy wraps the driver's errors.
+    """
+    error_classes: tuple[type[Exception], ...] = (
+        DBAPIError,
+        PoolTimeoutError,
+        StorageError,
+        *orm_errors,
+    )
     try:
         yield
-    except (DBAPIError, PoolTimeoutError, StorageError) as e:
+    except error_classes as e:
         if not (is_outage(e) or is_retryable(e) or is_retryable(e.__cause__)):
             raise
         cause = getattr(e, "orig", e)  # without the statement's parameters

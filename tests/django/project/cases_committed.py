@@ -25,7 +25,7 @@ from trials import effects
 from trials.effects import doubtful, events, expire, landed, refund, slow
 from trials.models import Entry, Order
 
-from landed import ConfigurationError
+from landed import ConfigurationError, Key, KeyProblem
 from landed.django import Middleware
 from landed.frameworks.django.connection import borrow
 from landed.testing.app_harness import _expire_leases
@@ -281,6 +281,37 @@ def test_a_webhook_gets_no_503_after_idle_database_connections_were_terminated(c
     assert [post().status_code for _ in range(2)] == [200, 200]
     work()
     assert count("fine") == 2
+
+
+def add_entry() -> int:
+    return Entry.objects.create(order_id=new_order(), what="outage").pk
+
+
+def end_session_at_commit() -> int:
+    with connection.cursor() as cursor:
+        cursor.execute(
+            "CREATE FUNCTION pg_temp.die() RETURNS trigger LANGUAGE plpgsql AS"
+            " 'BEGIN PERFORM pg_terminate_backend(pg_backend_pid()), pg_sleep(9); RETURN NULL; END';"
+            "CREATE TEMPORARY TABLE doomed (id int);"
+            "CREATE CONSTRAINT TRIGGER die AFTER INSERT ON doomed INITIALLY DEFERRED"
+            " FOR EACH ROW EXECUTE FUNCTION pg_temp.die();"
+            "INSERT INTO doomed VALUES (1)"
+        )
+    return add_entry()
+
+
+@pytest.mark.skipif(connection.vendor == "sqlite", reason="SQLite has no server")
+@pytest.mark.parametrize("function", [add_entry, end_session_at_commit])
+def test_run_raises_a_503_if_the_database_is_lost_before_it_or_at_its_commit(function, monkeypatch):
+    with monkeypatch.context() as patch:
+        if function is add_entry:
+            connection.close()
+            patch.setitem(connection.settings_dict, "PORT", 1)
+        with pytest.raises(KeyProblem) as raised:
+            landed.run_sync(function, Key.shared("outage"))
+    assert (raised.value.status, count("outage")) == (503, 0)
+    landed.run_sync(add_entry, Key.shared("outage"))
+    assert count("outage") == 1
 
 
 def manage(*arguments):

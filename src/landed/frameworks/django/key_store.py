@@ -8,14 +8,14 @@ from contextlib import ExitStack, contextmanager
 from typing import Any, TypeVar
 
 from asgiref.sync import sync_to_async
-from django.db import connections, transaction
+from django.db import OperationalError, connections, transaction
 from sqlalchemy import Connection
 
 from landed._internal.errors import ConfigurationError
 from landed.db.deadlines import Deadline
 from landed.db.pools import Priority
 from landed.frameworks.django.connection import borrow, django_errors, is_isolated
-from landed.idempotency.key_store import KeyStore, Work
+from landed.idempotency.key_store import KeyStore, Work, reporting_outages
 from landed.idempotency.run import KeyedCall
 from landed.idempotency.tables import ensure_tables, remember_tables
 from landed.worker.runtime import Runtime
@@ -37,10 +37,14 @@ class DjangoKeyStore(KeyStore):
         """Run a call in an ``atomic`` block. It commits with the outermost one."""
         wrapper = connections[self._alias]
         try:
+            with reporting_outages(OperationalError):
+                wrapper.close_if_health_check_failed()
+                wrapper.ensure_connection()
             with ExitStack() as committing, transaction.atomic(self._alias):
                 with self._connection() as conn:
                     is_owned = call.take(conn, time.sleep)
                 result = self._invoke(call) if is_owned else call.replay()
+                committing.enter_context(reporting_outages(OperationalError))
                 deadline = committing.enter_context(
                     Deadline(conn.engine, connection=wrapper.connection)
                 )
