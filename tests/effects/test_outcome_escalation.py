@@ -318,7 +318,9 @@ async def test_a_bug_before_the_write_opens_an_incident_despite_on_unknown_retry
         await shop.work()
         change_effects(app_db, lookup_count=9)
         await shop.retry()
-    assert "KeyError" in app_db.incidents()[0]["error"]["text"]
+    (incident,) = app_db.incidents()
+    assert "KeyError" in incident["error"]["text"]
+    assert "Deploy a fix" in incident["description"]
 
 
 @on_sqlite

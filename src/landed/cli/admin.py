@@ -160,11 +160,11 @@ def audit(
     Example: landed admin audit order/77 --database sqlite:///app.db
     """
     from landed.ops import audit as audit_log
-    from landed.ops.timeline import find_subjects
+    from landed.ops.timeline import find_related
 
     ids = None
     if what is not None:
-        ids = db.read_sync(lambda tx: find_subjects(tx.conn, what))
+        ids = db.read_sync(lambda tx: find_related(tx.conn, what))
         store = None if db.app is None else db.app._resources.store
         if store is not None and (id := store.find_id(what)) is not None:
             ids.append(id)

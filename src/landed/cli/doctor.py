@@ -282,10 +282,10 @@ def _explain(
 def _explain_work(db: OpenedDatabase, action: Action, what: str, *, reveal: bool) -> CommandResult:
     from landed.ops import audit
     from landed.ops.request_timeline import explain_requests
-    from landed.ops.timeline import find_subjects, load_timelines
+    from landed.ops.timeline import SEARCH_MAX, find_related, load_timelines
 
     def output(tx: AppConnection) -> list[Timeline]:
-        return list(load_timelines(tx, find_subjects(tx.conn, what)).values())
+        return list(load_timelines(tx, find_related(tx.conn, what)).values())
 
     timelines = db.read_sync(output)
     document = db.read_sync(lambda tx: explain_requests(tx, what))
@@ -298,6 +298,8 @@ def _explain_work(db: OpenedDatabase, action: Action, what: str, *, reveal: bool
             contents = db.act(audit.reveal, action, timeline.kind, timeline.id)
             document[-1]["payloads"] = [payload.decode(errors="replace") for payload in contents]
             lines += [f"  payload: {payload}" for payload in document[-1]["payloads"]]
+    if len(timelines) >= SEARCH_MAX:
+        lines.append(f"The search stopped at {SEARCH_MAX} matches. Pass a whole key or an id.")
     return CommandResult(document, lines)
 
 
@@ -305,8 +307,11 @@ explain = with_options(_explain, why="viewed with landed explain")
 
 
 def _format_timeline(timeline: dict[str, Any]) -> list[str]:
+    # The state is that of the work. Beside the subject alone, it would read as the order's own.
+    name, subject = timeline.get("name"), timeline["subject"]
+    title = f"{name} ({subject})" if name else subject
     output = [
-        f"{timeline['subject']} is {timeline['state']}: {timeline['explanation']}",
+        ": ".join(filter(None, (f"{title} is {timeline['state']}", timeline["explanation"]))),
         f"  {timeline['kind']} {timeline['id']}",
     ]
     for line in timeline["lines"]:

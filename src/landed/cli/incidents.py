@@ -70,8 +70,8 @@ def list_(
 ) -> CommandResult:
     """List open incidents and the commands that resolve them.
 
-    The oldest comes first. Exits with 1 while any is open. Work that is still retried automatically is listed
-    separately and not counted.
+    The oldest comes first. Exits with 1 while any is open. Work that Landed is still retrying or
+    looking up is not counted. It is listed separately, by function.
 
     Example: landed incidents list --app shop:landed
     """
@@ -104,11 +104,12 @@ def list_(
     if document["next"]:
         lines.append(_format_next_page(f"--after {document['next']}"))
     if document["retrying"]:
-        lines += ["", "Retried automatically, and not counted:"]
-        lines += [
-            f"  {task['subject']} ({task['function']}): {task['error']}"
-            for task in document["retrying"]
-        ]
+        lines += ["", "Not incidents yet, because Landed is still working on them:"]
+        for work in document["retrying"]:
+            others = f" and {work['count'] - 1:,} more" if work["count"] > 1 else ""
+            lines.append(
+                f"  {work['function']} ({work['subject']}{others}), {work['activity']}: {work['error']}"
+            )
     return CommandResult(document, lines, is_success=total == 0)
 
 
@@ -129,10 +130,10 @@ def show(
     Example: landed incidents show order/77 --app shop:landed --reveal --reason "ticket 7"
     """
     from landed.ops import audit
-    from landed.ops.timeline import find_subjects, load_timelines, subjects_of
+    from landed.ops.timeline import find_related, load_timelines, subjects_of
 
     devices = _open_device_queues(db, queue)
-    matches = _find_incidents(db, devices, subject)
+    matches = _find_incidents(db, devices, subject, with_related=True)
     if db is None and reveal:
         raise ConfigurationError("--reveal needs the database: pass --app or --database.")
     lines: list[str] = []
@@ -145,7 +146,7 @@ def show(
             continue
 
         def read(tx: AppConnection, id: str = incident["id"], db: OpenedDatabase = db) -> Any:
-            ids = subjects_of(tx.conn, id) if id == subject else find_subjects(tx.conn, subject)
+            ids = subjects_of(tx.conn, id) if id == subject else find_related(tx.conn, subject)
             timelines = load_timelines(tx, ids).values()
             items = _incident_list(db, tx.conn, devices).items(id)["items"]
             return items, {timeline.id: timeline.kind for timeline in timelines}
@@ -326,7 +327,11 @@ def _incident_list(
 
 
 def _find_incidents(
-    db: OpenedDatabase | None, devices: ExternalIncidents, subject: str | None
+    db: OpenedDatabase | None,
+    devices: ExternalIncidents,
+    subject: str | None,
+    *,
+    with_related: bool = False,
 ) -> list[Json]:
     """Return the open incidents that match an incident id or a name such as ``order/77``.
 
@@ -338,7 +343,9 @@ def _find_incidents(
     if db is not None:
         sweep_sync(db)
         return db.read_sync(
-            lambda tx: _incident_list(db, tx.conn, devices).find_open(subject or "", is_narrow=True)
+            lambda tx: _incident_list(db, tx.conn, devices).find_open(
+                subject or "", is_narrow=True, with_related=with_related
+            )
         )
     now_us = int(SystemClock().wall_ms()) * 1000
     formatted = [

@@ -49,7 +49,7 @@ from landed.effects.rules.states import TERMINAL, EffectReason, EffectState
 from landed.effects.store.next_step import UNRESOLVED, actions_of, is_stopped
 from landed.effects.store.records import EFFECT, EffectView, views
 from landed.effects.store.restores import suspicion_of
-from landed.ops.timeline import find_subjects
+from landed.ops.timeline import find_related
 from landed.worker.store import claims, subscriptions
 from landed.worker.store.incidents import IS_OPEN
 from landed.worker.store.tasks import all_tasks
@@ -447,7 +447,7 @@ class Activity:
         )
         ids = list(self._conn.scalars(query))
         for name in {key, format_subject(key, tenant)}:
-            ids += find_subjects(self._conn, name, limit=_MATCHES_MAX)
+            ids += find_related(self._conn, name, limit=_MATCHES_MAX)
         return ids
 
     # --- Loading items

@@ -36,6 +36,7 @@ from landed.effects.store import records
 from landed.effects.store.records import EFFECT, EffectView, views
 from landed.inbox.receipts import RECEIPT
 from landed.ops.audit import REVEAL, TIMELINE, details_of
+from landed.ops.compound_keys import find_by_argument
 from landed.providers import get_display_name
 from landed.worker.store import failed_attempts, subscriptions
 from landed.worker.store.incidents import IS_OPEN, belongs_to
@@ -44,6 +45,7 @@ from landed.worker.store.tasks import TASK, all_tasks
 # --- Search by subject (``order/77``), event id, idempotency key or internal id
 
 MATCHES_MAX: Final = 20
+SEARCH_MAX: Final = 100
 _PAGE: Final = 500
 _ID_COLUMNS: Final[Mapping[FromClause, ColumnElement[Any]]] = {
     receipts: receipts.c.receipt_id,
@@ -73,6 +75,19 @@ def find_subjects(
     if colon and tenant:
         ids.update(_search(conn, subject, tenant, limit, is_certain=is_certain))
     return sorted(ids)[:limit]
+
+
+def find_related(conn: Connection, text: str, *, limit: int = SEARCH_MAX) -> list[UUID]:
+    """Return what ``find_subjects`` does, and the work with a longer key, such as ``order/77/2``.
+
+    Use it only to display work. An operator's action must apply to exactly what was named.
+    """
+    ids = find_subjects(conn, text, limit=limit)
+    ids += find_by_argument(conn, text.strip(), None, limit)
+    tenant, colon, subject = text.strip().partition(":")
+    if colon and tenant:
+        ids += find_by_argument(conn, subject, tenant, limit)
+    return sorted(list(dict.fromkeys(ids))[:limit])
 
 
 def tenants_of(conn: Connection, ids: Collection[UUID]) -> dict[UUID, str | None]:
@@ -197,10 +212,12 @@ class Timeline:
     id: UUID
     subject: str
     """The display name, such as ``order/77`` or the provider's event id. A tenant is a prefix: ``acme:order/77``."""
+    name: str
+    """The function's name, or the event's type. It is empty if an event has no type."""
     tenant: str | None = None
     state: str
-    explanation: str
-    """An explanation of the state."""
+    explanation: str = ""
+    """An explanation of the state. A job's state needs none."""
     lines: tuple[TimelineEntry, ...]
     waits_for: str = ""
     """The next step and its time."""
@@ -318,6 +335,7 @@ class _TimelineLoader:
             kind=RECEIPT,
             id=id,
             subject=format_subject(subject, receipt["tenant"]),
+            name=receipt["type"] or "",
             tenant=receipt["tenant"],
             state=receipt["disposition"],
             explanation=_explain_receipt(receipt, quarantine_row),
@@ -334,9 +352,9 @@ class _TimelineLoader:
             kind=TASK,
             id=row["task_id"],
             subject=format_subject(subject, row["tenant"]),
+            name=name,
             tenant=row["tenant"],
             state=row["state"],
-            explanation=f"{name} is {row['state']}",
             lines=_sort_by_time(
                 [enqueued, *self._task_entries(row), *self._operator_entries(TASK, row["task_id"])]
             ),
@@ -379,6 +397,7 @@ class _TimelineLoader:
                 subscriptions.format_key(self._key_prefixes, effect.function, effect.effect_key),
                 effect.tenant,
             ),
+            name=effect.function,
             tenant=effect.tenant,
             state=effect.reported_state,
             explanation=_explain_effect(effect),

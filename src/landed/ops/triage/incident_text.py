@@ -15,7 +15,7 @@ from functools import cached_property
 from typing import Any, Final, NamedTuple
 from uuid import UUID
 
-from sqlalchemy import Connection, Row, RowMapping, select
+from sqlalchemy import Connection, Row, RowMapping, Select, select
 
 from landed._internal.keys import if_readable
 from landed._internal.tenants import format_subject, unscoped
@@ -151,6 +151,9 @@ _HELD: Final = (
     "Accept reports the failure to your application. If this refusal is routine, add "
     "fail_on={status} to the effect."
 )
+_OWN_ERROR: Final = "The function raised an error that looks like a bug. Deploy a fix. "
+_SEE_EXCEPTION: Final = " For the provider's reason, read the exception in `landed explain {id}`."
+"""The exception is not on the card, because it may quote a payload, and viewing a timeline is audited."""
 _LOST_RETRY: Final = (
     "The database was restored from a backup. No attempt in the backup succeeded, but a retry after "
     "the backup may have. Check at {api} before you decide."
@@ -234,7 +237,8 @@ KINDS: Final[Mapping[str, IncidentText]] = {
     ),
     "unknown_after_retries": IncidentText(
         "has an unknown outcome after its last retry",
-        "Any of the attempts may have been executed. Check at {api}.",
+        "Any of the attempts may have been executed. Check at {api}. If the error comes from your own "
+        "code, deploy a fix first.",
         _RESOLVE,
     ),
     "enqueued_again": IncidentText(
@@ -465,6 +469,7 @@ KINDS: Final[Mapping[str, IncidentText]] = {
     "no_worker": IncidentText(
         "is waiting, but no worker is running",
         "Start a worker: landed worker MODULE:APP",
+        summary_many="are waiting, but no worker is running",
     ),
     "device": IncidentText(
         "cannot be sent",
@@ -530,7 +535,7 @@ def format_texts(kind: str, count: int, words: Mapping[str, Any]) -> dict[str, A
     return {
         "kind": kind,
         "summary": summary,
-        "description": description.format(**words) + next_step_text,
+        "description": words.get("cause", "") + description.format(**words) + next_step_text,
         "actions": [
             _format_action(option, words, is_many=is_many)
             | ({} if option.confirmation else approval)
@@ -703,6 +708,8 @@ class Subjects:
             words["next"] = _describe_next(effect, self._now_us)
         if kind == "unknown_outcome":  # only awaits_operator is the same for all effects of a group
             words["next_many"] = _ALL_WAIT if effect.awaits_operator else _ALL_CONTINUE
+        if kind == "unknown_outcome" and effect.reason == EffectReason.OWN_ERROR:
+            words["cause"] = _OWN_ERROR
         error = _error_json(self._errors.get(effect.effect_id))
         is_sent = kind == "unknown_outcome" and effect.reason != EffectReason.ENQUEUED_AGAIN
         request_rows = self._identify_request(effect) if is_sent else []
@@ -718,6 +725,9 @@ class Subjects:
             words["next"] = " Retry treats the outcome as unknown, and sends only if that is safe."
         elif effect.is_held:
             words["next"] = _HELD.format(status=effect.status_code) + words.get("next", "")
+        attempt = self._attempts.get((effect.effect_id, effect.attempt_no))
+        if attempt and attempt.has_traceback and attempt.response_code and not attempt.error:
+            words["next"] = words.get("next", "") + _SEE_EXCEPTION.format(id=effect.effect_id)
         return SubjectInfo(kind, self.about(effect), words, error, [*values, *request_rows])
 
     def _read_traceback(self, effect: EffectView) -> str:
@@ -930,7 +940,8 @@ def _attempt_rows(conn: Connection, ids: Sequence[UUID]) -> Sequence[Row[Any]]:
     columns = attempts.c[
         "task_id", "attempt_no", "started_at", "request", "error", "outcome", "response_code"
     ]
-    query = select(*columns).where(attempts.c.task_id.in_(ids)).order_by(attempts.c.attempt_no)
+    query: Select[Any] = select(*columns, attempts.c.traceback.is_not(None).label("has_traceback"))
+    query = query.where(attempts.c.task_id.in_(ids)).order_by(attempts.c.attempt_no)
     return conn.execute(query).all() if ids else ()
 
 

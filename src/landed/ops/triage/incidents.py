@@ -38,10 +38,12 @@ from landed.db.tables import (
     receipts,
     tasks,
 )
+from landed.effects.store import records
+from landed.effects.store.next_step import UNRESOLVED, NextStep, next_step
 from landed.effects.store.records import EFFECT, reconcile_queue
 from landed.inbox.receipts import RECEIPT
 from landed.ops.audit import details_of
-from landed.ops.timeline import TimelineEntry, find_subjects, load_timelines
+from landed.ops.timeline import TimelineEntry, find_related, find_subjects, load_timelines
 from landed.ops.triage import unknown_requests
 from landed.ops.triage.incident_text import (
     KIND_OF,
@@ -141,9 +143,9 @@ def _missing_worker(conn: Connection, now_us: int) -> Iterator[DerivedIncident]:
         yield DerivedIncident("no-worker", since, count, info)
 
 
-# --- Tasks that are being retried
+# --- Work that is being retried or looked up
 #
-# They are listed from their first failure, but do not count as incidents.
+# It is listed from its first failure, but does not count as an incident.
 
 PAGE_SIZE: Final = 50
 _FAILING: Final = text(FAILING_TASKS)
@@ -151,67 +153,89 @@ _RETRYING: Final = text("state = 'retry'")
 """Literal conditions, because SQLite uses a partial index only if they match its definition."""
 
 
-def retrying(conn: Connection) -> list[dict[str, Any]]:
-    """Return the oldest tasks and effects that are being retried automatically.
+def retrying(conn: Connection, now_us: int) -> list[dict[str, Any]]:
+    """Return the work that Landed is retrying or looking up, with one entry per function and activity.
 
-    Each is a dict with its display name (``subject``), its ``function``, the latest ``error`` and the
-    time of its next attempt (``next_at``).
+    Each is a dict with the ``function``, the ``activity`` and the ``count``. The display name
+    (``subject``), the latest ``error`` and the time of the next step (``next_at``) are the oldest item's.
     """
-    subject_kinds = dict.fromkeys(_read_ids(conn, _failing_tasks(conn)), TASK)
-    subject_kinds |= dict.fromkeys(_read_ids(conn, _retrying_effects(conn)), EFFECT)
-    ids = list(subject_kinds)[:PAGE_SIZE]
-    if not ids:
+    task_groups = _count_groups(conn, _failing_tasks(conn), tasks.c.created_at)
+    effect_groups: dict[UUID, int] = {}
+    for query in _retrying_effects(conn):
+        effect_groups |= _count_groups(conn, query, effects.c.created_at)
+    counts = task_groups | effect_groups
+    if not counts:
         return []
-    kinds = {TASK: "handler_poison", EFFECT: "unknown_outcome"}
-    rows = [
-        {
-            "subject_kind": subject_kinds[id],
+    rows = {
+        id: {
+            "subject_kind": TASK if id in task_groups else EFFECT,
             "subject_id": str(id),
-            "kind": kinds[subject_kinds[id]],
+            "kind": "handler_poison" if id in task_groups else "unknown_outcome",
             "description": "",
         }
-        for id in ids
-    ]
-    subjects = Subjects(conn, rows)
-    due = select(tasks.c.task_id, tasks.c.ready_at).where(tasks.c.task_id.in_(ids))
+        for id in sorted(counts)
+    }
+    subjects = Subjects(conn, list(rows.values()))
+    due = select(tasks.c.task_id, tasks.c.ready_at).where(tasks.c.task_id.in_(list(rows)))
     next_us = {row.task_id: row.ready_at for row in conn.execute(due)}
-    entries = []
-    for id, row in zip(ids, rows, strict=True):
+    checked_ids = {
+        effect.effect_id
+        for effect in records.views(conn, list(effect_groups))
+        if effect.state in UNRESOLVED
+        and next_step(effect, records.load(conn, effect.contract_digest), now_us=now_us)
+        is not NextStep.RESEND
+    }
+    entries: dict[tuple[str | None, str], dict[str, Any]] = {}
+    for id, row in rows.items():
         subject = subjects.describe(row)
-        error = None if subject.error is None else subject.error["text"]
-        entries.append(
-            {
-                "subject": subject.about,
-                "function": subject.words.get("function"),
-                "error": error or "postponed",
-                "next_at": format_iso_time(next_us.get(id)),
-            }
+        function = subject.words.get("function")
+        activity, no_error = (
+            ("checking the outcome without resending", "no result yet")
+            if id in checked_ids
+            else ("retrying", "postponed")
         )
-    return entries
+        entry = {
+            "subject": subject.about,
+            "function": function,
+            "activity": activity,
+            "count": 0,
+            "error": no_error if subject.error is None else subject.error["text"],
+            "next_at": format_iso_time(next_us.get(id)),
+        }
+        entries.setdefault((function, activity), entry)["count"] += counts[id]
+    return list(entries.values())
 
 
-def _read_ids(conn: Connection, queries: Iterator[Select[Any]]) -> list[UUID]:
-    return [id for query in queries for id in conn.execute(query.limit(PAGE_SIZE)).scalars()]
+def _count_groups(
+    conn: Connection, query: Select[Any], created_at: ColumnElement[int]
+) -> dict[UUID, int]:
+    """Group a query's rows by all columns after the id. Return each group's size, by its oldest id."""
+    # Otherwise SQLite walks an index of all rows, because it has the order of the groups.
+    rows = query.add_columns(created_at).cte().prefix_with("MATERIALIZED")
+    id, *group, age = rows.c
+    ranked = select(
+        id.label("id"),
+        func.count().over(partition_by=group).label("size"),
+        func.row_number().over(partition_by=group, order_by=(age, id)).label("place"),
+    ).subquery()
+    oldest = select(ranked.c.id, ranked.c.size).where(ranked.c.place == 1)
+    return {row.id: row.size for row in conn.execute(oldest)}
 
 
-def _failing_tasks(conn: Connection) -> Iterator[Select[Any]]:
+def _failing_tasks(conn: Connection) -> Select[Any]:
     no_incident = _has_no_incident(conn, tasks.c.task_id)
-    yield (select(tasks.c.task_id).where(_FAILING, no_incident).order_by(tasks.c.created_at))
+    return select(*tasks.c["task_id", "kind", "function"]).where(_FAILING, no_incident)
 
 
 def _retrying_effects(conn: Connection) -> Iterator[Select[Any]]:
-    no_incident = _has_no_incident(conn, effects.c.effect_id)
-    yield select(effects.c.effect_id).where(_RETRYING, no_incident).order_by(effects.c.created_at)
+    # The state and the contract decide whether an effect is sent again.
+    query = select(*effects.c["effect_id", "function", "state", "contract_digest"]).where(
+        _has_no_incident(conn, effects.c.effect_id)
+    )
+    yield query.where(_RETRYING)
     for api in conn.execute(select(contracts.c.api).distinct()).scalars():
-        yield (
-            select(tasks.c.task_id)
-            .where(
-                tasks.c.queue == reconcile_queue(api),
-                tasks.c.ready_at.is_not(None),
-                _has_no_incident(conn, tasks.c.task_id),
-            )
-            .order_by(tasks.c.ready_at)
-        )
+        is_scheduled = tasks.c.queue == reconcile_queue(api), tasks.c.ready_at.is_not(None)
+        yield query.where(effects.c.effect_id.in_(select(tasks.c.task_id).where(*is_scheduled)))
 
 
 def _has_no_incident(conn: Connection, id: ColumnElement[UUID]) -> ColumnElement[bool]:
@@ -347,7 +371,7 @@ class IncidentList:
             "total": self.total(),
             "incidents": entries,
             "next": next_cursor,
-            "retrying": retrying(self.db.conn),
+            "retrying": retrying(self.db.conn, self.now_us),
             "ended": self.recent_decisions(),
             "quiet": self._recent_events(),
         }
@@ -422,17 +446,21 @@ class IncidentList:
         matches = (derived for derived in self._derived if derived.id == id)
         return next(map(self._format_derived, matches), None)
 
-    def find_open(self, text: str, *, is_narrow: bool = False) -> list[Json]:
+    def find_open(
+        self, text: str, *, is_narrow: bool = False, with_related: bool = False
+    ) -> list[Json]:
         """Return the open incidents that match ``text``, as JSON.
 
         ``text`` is an incident id, or the name of an affected event, effect or job, such as
         ``order/77``. With ``is_narrow``, an unknown outcome is returned without the rest of its group.
+        With ``with_related``, ``order/77`` also matches ``order/77/2``.
         """
         id = next((derived.id for derived in self._derived if derived.info.about == text), text)
         entry = self.get_open(id)
         if entry is not None:
             return [self._with_details(entry)]
-        causes = self._causes(find_subjects(self.db.conn, text), is_narrow=is_narrow)
+        find = find_related if with_related else find_subjects
+        causes = self._causes(find(self.db.conn, text), is_narrow=is_narrow)
         ids = [*causes.values(), *self._requests_named(text, is_narrow=is_narrow)]
         matches = (self.get_open(cause) for cause in dict.fromkeys(ids))
         return [self._with_details(incident) for incident in matches if incident]
@@ -490,7 +518,7 @@ class IncidentList:
 
         Returns each match as JSON, with its history and its open incident, if any.
         """
-        timelines = load_timelines(self.db, find_subjects(self.db.conn, text))
+        timelines = load_timelines(self.db, find_related(self.db.conn, text))
         causes = self._causes(timelines, is_narrow=True)
         others = [
             self._format_derived(derived)
@@ -504,6 +532,7 @@ class IncidentList:
         ] + [
             {
                 "subject": timeline.subject,
+                "name": timeline.name,
                 "event": str(id) if timeline.kind == RECEIPT else None,
                 "timeline": format_timeline(timeline.lines, self.now_us),
                 "incident": self.get_open(causes[id]) if id in causes else None,
