@@ -1,6 +1,7 @@
 """The options of ``landed.webhooks`` and ``source.on``, and the rule that no authentic event is dropped."""
 
 import asyncio
+import re
 from collections.abc import Callable
 from contextlib import nullcontext
 from datetime import UTC, datetime
@@ -29,6 +30,7 @@ from landed.providers import (
     Twilio,
     Webhook,
 )
+from landed.worker.store.tasks import all_tasks
 from tests.support.databases import AppDb, on_sqlite
 from tests.support.internals import run
 from tests.support.sample_app import SECRET, SampleApp, note
@@ -139,19 +141,62 @@ async def test_a_process_without_a_renamed_handler_enqueues_events_under_its_new
         assert current.notes() == ["1"]
 
 
-async def test_events_for_a_deleted_handler_open_incidents_until_remove_handler_is_run(app_db):
-    old, new = Shop(app_db), Shop(app_db, ignore="refunded")
-    old.on("refunded")
+def remove_handler(app_db: AppDb, name: str) -> int:
+    return run(["admin", "remove-handler", name, "--database", app_db.url])
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("app_db", ["sqlite", "postgres"], indirect=True)
+async def test_a_rolled_back_handler_alerts_once_and_one_removal_and_discard_end_it(app_db):
+    newer, shop = Shop(app_db), Shop(app_db)
+    types = ("paid", "refunded", "disputed")
+    newer.on(*types, name="analytics")
+    for release in (newer, shop):
+        release.on(*types)
+    async with newer, shop:
+        for type in types[:2]:
+            await shop.send(type, type, {})
+        await shop.retry()
+        (incident,) = await shop.incidents()
+        assert 'landed admin remove-handler "in.analytics"' in incident["error"]["text"]
+        assert "Discarding drops only these tasks of in.analytics" in incident["description"]
+        await shop.send("young", "disputed", {})
+        assert remove_handler(app_db, "in.analytics") == 0
+        (incident,) = await shop.incidents()
+        assert incident["count"] == 3
+        assert await shop.resolve(incident, "discard") == 200
+        await shop.send("later", "paid", {})
+        await shop.retry()
+        assert await shop.incidents() == []
+    assert shop.notes() == ["paid", "refunded", "young", "later"]
+    assert app_db.count(all_tasks, all_tasks.c.kind == "alert") == 1
+
+
+async def test_the_incident_of_deleted_event_types_removes_only_those_types(app_db):
+    old, new = Shop(app_db), Shop(app_db, ignore="*")
+    old.on("paid", "refunded", "disputed")
+    new.on("paid")
     async with old, new:
         await new.send("1", "refunded", {})
         await new.retry()
         (incident,) = await new.incidents()
-        assert 'landed admin remove-handler "in.handle/refunded"' in incident["error"]["text"]
-        assert run(["admin", "remove-handler", "in.handle/refunded", "--database", app_db.url]) == 0
+        names = re.findall(r'remove-handler "(.*?)"', incident["error"]["text"])
+        assert names == ["in.handle/disputed", "in.handle/refunded"]
+        assert [remove_handler(app_db, name) for name in names] == [0, 0]
         assert await new.resolve(incident, "discard") == 200
-        await new.send("2", "refunded", {})
+        for type in ("paid", "refunded", "disputed"):
+            await new.send(type, type, {})
         await new.retry()
-        assert await new.incidents() == []
+        assert (new.notes(), await new.incidents()) == (["paid"], [])
+
+
+async def test_removing_a_handler_that_is_still_deployed_opens_no_incident(app_db):
+    shop = Shop(app_db)
+    shop.on("paid")
+    async with shop:
+        assert await shop.post(*shop.source.provider.sign_document("paid", {}, "1")) == 200
+        assert remove_handler(app_db, "in.handle") == 0
+        assert await shop.incidents() == []
 
 
 # --- Times ---

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import json
 import re
+import shlex
 import sys
 from datetime import timedelta
 from typing import Any
@@ -15,6 +16,7 @@ from sqlalchemy.orm import Session
 
 from landed import Api, ConfigurationError, ReceivedEvent, Result
 from landed.testing import settle
+from landed.worker.store.tasks import all_tasks
 from tests.support.databases import AppDb, on_sqlite
 from tests.support.internals import run
 from tests.support.sample_app import SampleApp, note
@@ -114,6 +116,37 @@ async def test_the_doctor_command_and_startup_report_the_same_error_for_an_incom
     for release in (change, {}, change):  # with a rollback
         async with Release(app_db, **release):
             pass
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("does_return", [True, False])
+async def test_doctor_names_the_command_that_ends_the_timers_of_a_rolled_back_job(
+    app_db, monkeypatch, capsys, does_return
+):
+    async def command(line: str) -> tuple[int, str]:
+        code = await asyncio.to_thread(run, [*shlex.split(line), "--app", "deployed:landed"])
+        return code, capsys.readouterr().out
+
+    async with Release(app_db, plain=None):
+        pass
+    async with Release(app_db) as newer:
+        for days in (45, 46):
+            newer.enqueue("plain", after=days * DAY)
+    async with Release(app_db, plain=None) as old:
+        monkeypatch.setitem(sys.modules, "deployed", old)
+        code, out = await command("doctor")
+        assert code == 1
+        assert "2 tasks are waiting for reindex, which is not registered. The first is due" in out
+        _, out = await command(re.findall(r"`landed (admin .*?)`", out)[0])
+        assert [incident["count"] for incident in await old.incidents()] == [2]
+        assert app_db.count(all_tasks, all_tasks.c.kind == "alert") == 0
+        if not does_return:
+            await command(out.partition("run: landed")[2].replace("…", "rolled back"))
+            assert (await command("doctor"))[0] == 0
+    async with Release(app_db) as returned:
+        assert await returned.incidents() == []
+        await returned.retry()
+        assert returned.notes() == ["job", "job"] * does_return
 
 
 @on_sqlite

@@ -183,6 +183,10 @@ MADE: Final[dict[str, tuple[str, Make]]] = {
         row_that("publisher_skipped", "message", "cancelled"),
     ),
     "outbox queued, without a function": (
+        "unregistered",
+        row_that("unregistered", "handler", "queued"),
+    ),
+    "outbox queued, with another payload": (
         "unreadable",
         row_that("unreadable", "handler", "queued"),
     ),

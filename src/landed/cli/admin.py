@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections import Counter
-from typing import TYPE_CHECKING, Annotated
+from functools import partial
+from typing import TYPE_CHECKING, Annotated, Final
 
 import typer
 
@@ -29,29 +30,43 @@ if TYPE_CHECKING:
 # --- ``landed admin``
 
 admin = typer.Typer()
+_REPORTED_AT_ONCE: Final = 200
+"""Few enough tasks for one transaction that SQLite's other writers do not time out."""
 
 
 @command(admin)
 def remove_handler(
     db: OpenedDatabase,
-    name: Annotated[str, typer.Argument(help="The name in the startup error.")],
+    name: Annotated[str, typer.Argument(help="The name in the startup error or the incident.")],
 ) -> CommandResult:
     """Confirm that a function was removed or changed on purpose.
 
     The next release can then start without this handler, job or effect, or with other keys for it. Its pending
     work stays queued, and runs if a function with that name returns.
 
+    If the function is already gone, as after a rollback, Landed stops enqueuing events for it. All of its
+    waiting tasks move into one incident, which you can then discard.
+
     Example: landed admin remove-handler "effect refund" --app shop:landed
     """
     from landed.ops import releases
 
     removed = db.transact_sync(lambda tx: releases.retire(tx.conn, name))
-    if not removed:
+    report = partial(releases.report_removed, name=name, limit=_REPORTED_AT_ONCE)
+    while db.transact_sync(report) == _REPORTED_AT_ONCE:
+        pass
+    incident = db.read_sync(lambda tx: releases.find_removed_incident(tx, name))
+    if not removed and incident is None:
         raise ConfigurationError(
             f"No function named {name!r} is registered in this database. Check the name of the "
             "handler, job or effect."
         )
-    return CommandResult({"removed": removed}, [f"Removed: {', '.join(removed)}"])
+    removed = removed or [name]
+    lines = [f"Removed: {', '.join(removed)}"]
+    if incident is not None:
+        discard = f'landed incidents resolve {incident} discard --reason "…"'
+        lines.append(f"Its waiting tasks run if it returns. To drop them, run: {discard}")
+    return CommandResult({"removed": removed, "incident": incident}, lines)
 
 
 @command(admin)

@@ -20,6 +20,7 @@ if TYPE_CHECKING:
     from landed.cli.database import OpenedDatabase
     from landed.db.connection import AppConnection
     from landed.ops.audit import Action
+    from landed.ops.releases import StrandedWork
     from landed.ops.timeline import Timeline
 
 
@@ -67,7 +68,7 @@ def _doctor(
         lambda tx: _find_weak_settings(tx.conn) + _find_long_transactions(tx.conn, open_s)
     )
     remarks = db.read_sync(lambda tx: _find_old_snapshot(tx.conn) + advise_on_journal(tx.conn))
-    stranded: list[str] = []
+    stranded: list[StrandedWork] = []
     deploy: list[str] = []
     contracts: dict[str, dict[str, str]] = {}
     if db.app is not None:
@@ -97,7 +98,7 @@ def _doctor(
         "broken": [item._asdict() for item in violations],
         "settings": settings,
         "remarks": remarks,
-        "stranded": stranded,
+        "stranded": [work.name for work in stranded],
         "deploy": deploy,
         "contracts": contracts,
         "connections": connections and asdict(connections),
@@ -110,7 +111,7 @@ def _doctor(
         lines += connections.describe()
     lines += [f"broken {item.rule}: {item.detail}: {item.subject}" for item in violations]
     lines += [f"setting: {text}" for text in settings]
-    lines += [f"tasks are waiting for {name}, which is not registered" for name in stranded]
+    lines += [_describe_stranded(work) for work in stranded]
     lines += [f"deploy: {text}" for text in deploy]
     if not (violations or stranded or deploy or settings):
         lines.append("every invariant holds")
@@ -131,6 +132,19 @@ def _doctor(
 
 
 doctor = with_options(_doctor)
+
+
+def _describe_stranded(work: StrandedWork) -> str:
+    waiting = "1 task is" if work.size == 1 else f"{work.size:,} tasks are"
+    due = "" if work.due_us is None else f" The first is due at {format_time(work.due_us)}."
+    if work.is_effect or work.due_us is None:
+        remedy = "cancel the work on the dashboard"
+    else:
+        remedy = f'run `landed admin remove-handler "{work.name}"` and discard the work'
+    return (
+        f"{waiting} waiting for {work.name}, which is not registered.{due} "
+        f"Deploy a release that has it, or {remedy}."
+    )
 
 
 def _find_weak_settings(conn: Connection) -> list[str]:

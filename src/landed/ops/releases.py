@@ -13,11 +13,23 @@ import sys
 from collections.abc import Collection, Mapping
 from importlib.machinery import PathFinder
 from importlib.util import find_spec
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
+from uuid import UUID
 
 import msgspec
 from msgspec import Struct
-from sqlalchemy import ColumnElement, Connection, Select, and_, delete, exists, or_, select, update
+from sqlalchemy import (
+    ColumnElement,
+    Connection,
+    Select,
+    and_,
+    delete,
+    exists,
+    func,
+    or_,
+    select,
+    update,
+)
 
 from landed._internal.errors import ConfigurationError
 from landed._internal.keys import if_readable
@@ -36,8 +48,9 @@ from landed.worker.definitions.registry import Registry
 from landed.worker.runtime import Runtime
 from landed.worker.store import incidents, subscriptions, tasks
 from landed.worker.store.claims import list_functions
-from landed.worker.store.incidents import UNREADABLE, report_unrunnable
+from landed.worker.store.incidents import UNREGISTERED, report_unregistered
 from landed.worker.store.pauses import read_pauses, scope_of
+from landed.worker.store.subscriptions import display_name
 from landed.worker.store.tasks import HANDLE_QUEUE
 
 # --- Releases
@@ -134,6 +147,7 @@ def record_release(runtime: Runtime, db: AppConnection, registry: Registry) -> N
             is_same = meta.c.name == _RETIRED + name, meta.c.value == _encode(declaration)
             conn.execute(delete(meta).where(*is_same))
     subscriptions.register(conn, registry.subscriptions)
+    _close_for_returned_jobs(db, registry)
     namings = {
         name: subscriptions.Naming(arguments.about, registry.names[name], arguments.key)
         for name, arguments in registry.arguments.items()
@@ -327,16 +341,39 @@ def retire(conn: Connection, name: str) -> list[str]:
     return retired_names or removed
 
 
-def find_stranded(conn: Connection, registry: Registry) -> list[str]:
-    """Return the names of the functions and outboxes that have unfinished work and are not registered."""
+class StrandedWork(NamedTuple):
+    """The unfinished work of a function or an outbox that is not registered."""
+
+    name: str
+    size: int
+    due_us: int | None
+    """When the first is due. ``None`` if none is scheduled."""
+    is_effect: bool
+
+
+def find_stranded(conn: Connection, registry: Registry) -> list[StrandedWork]:
+    """Return the unfinished work of the functions and outboxes that are not registered."""
     registered_names = {name for handler in registry.all_handlers() for name in handler.names}
     registered_names |= {"alerts", *registry.destinations, *registry.arguments}
-    waiting = (
-        select(task_rows.c.function)
-        .where(tasks.IS_TASK)
-        .union(select(effects.c.function).where(is_not_terminal(effects.c.state)))
+    totals = func.count(), func.min(task_rows.c.ready_at)
+    of_tasks = select(task_rows.c.function, *totals).where(tasks.IS_TASK)
+    of_effects = (
+        select(effects.c.function, *totals)
+        .outerjoin(task_rows, task_rows.c.task_id == effects.c.effect_id)
+        .where(is_not_terminal(effects.c.state))
     )
-    return sorted(set(conn.scalars(waiting)) - registered_names)
+    registered_functions = set(map(display_name, registered_names))
+    stranded: dict[str, StrandedWork] = {}
+    for query, is_effect in ((of_tasks, False), (of_effects, True)):
+        for name, size, due_us in conn.execute(query.group_by(query.selected_columns.function)):
+            if name in registered_names:
+                continue
+            # If a whole handler is missing, one remove-handler covers all of its event types.
+            shown = name if display_name(name) in registered_functions else display_name(name)
+            earlier = stranded.get(shown, StrandedWork(shown, 0, None, is_effect))
+            first_us = min(filter(None, (due_us, earlier.due_us)), default=None)
+            stranded[shown] = StrandedWork(shown, earlier.size + size, first_us, is_effect)
+    return [stranded[name] for name in sorted(stranded)]
 
 
 # --- Incidents for tasks that the running release cannot run
@@ -350,43 +387,118 @@ def report_unclaimed(db: AppConnection, known: Collection[tuple[str, str]], *, l
 
     ``known`` has the queue and name of those that it has. Returns the number of changed tasks.
     """
-    unknown = [
-        (queue, name)
-        for queue, name in list_functions(db)
-        if (queue == HANDLE_QUEUE or queue.startswith("publish:"))
-        and name
-        and (queue, name) not in known
-    ]
+    unknown = [function for function in _list_task_functions(db) if function not in known]
     if not unknown:
         return 0
     # Otherwise each later webhook would hold up its object for the whole grace period.
     stepped_aside = 0
     for queue, name in unknown:
-        if queue == HANDLE_QUEUE and incidents.is_unrunnable(db.conn, name):
+        if queue == HANDLE_QUEUE and incidents.is_unregistered(db.conn, name):
             stepped_aside += tasks.step_all_aside(db.conn, name)
-    overdue = db.conn.execute(
-        select(task_rows.c.task_id, task_rows.c.function)
-        .where(
-            or_(
-                *(
-                    and_(task_rows.c.queue == queue, task_rows.c.function == name)
-                    for queue, name in unknown
-                )
-            ),
-            _is_overdue_and_unreported(db, UNREADABLE),
+    overdue = _lock_unreported(db, unknown, _is_overdue(db), limit=limit)
+    known_names = {name for _, name in known}
+    errors = {name: _describe_missing(db.conn, name, known_names) for name in set(overdue.values())}
+    for task_id, name in overdue.items():
+        report_unregistered(db, task_id, name, errors[name])
+    return stepped_aside + len(overdue)
+
+
+def _describe_missing(conn: Connection, stored_name: str, known_names: set[str]) -> str:
+    function = display_name(stored_name)
+    names = [function]
+    # Removing the whole function would also unsubscribe the event types that it still handles.
+    if function in map(display_name, known_names):
+        names = sorted({stored_name, *subscriptions.find_handlers(conn, function)} - known_names)
+    commands = " and ".join(f'`landed admin remove-handler "{name}"`' for name in names)
+    return (
+        f"No running worker has {', '.join(names)}. If it will not return, run {commands}, "
+        "and then discard this work."
+    )
+
+
+def report_removed(db: AppConnection, name: str, *, limit: int) -> int:
+    """Add the waiting tasks of a function that an operator has removed to its incident, without an alert.
+
+    This includes tasks that are not overdue, which would reopen the incident after it was discarded.
+    Returns the number of added tasks.
+    """
+    missing = _find_missing(db, name)
+    waiting = _lock_unreported(db, missing, task_rows.c.state == "queued", limit=limit)
+    for task_id, stored_name in waiting.items():
+        error = f"No running worker has {stored_name}. An operator has run remove-handler."
+        report_unregistered(db, task_id, stored_name, error, is_known=True)
+    return len(waiting)
+
+
+def find_removed_incident(db: AppConnection, name: str) -> str | None:
+    """Return the id of the incident with the waiting tasks of a removed function, if it has any."""
+    for _, stored_name in _find_missing(db, name):
+        if incidents.is_unregistered(db.conn, stored_name):
+            return incidents.unregistered_cause(stored_name)
+    return None
+
+
+def _find_missing(db: AppConnection, name: str) -> list[tuple[str, str]]:
+    """Return the queues and stored names that match an operator's ``name``, and that no worker runs.
+
+    A removal may be confirmed before its deploy. The function then still runs, and is left out.
+    """
+    deployed = {entry.partition(" ")[2] for entry in _read_previous_release(db.conn)}
+    reported = select(task_rows.c.task_id).where(_is_reported(db, UNREGISTERED))
+    name = re.sub("^(handler|job|outbox) ", "", name)
+    return [
+        (queue, stored_name)
+        for queue, stored_name in _list_task_functions(db)
+        if name in (stored_name, display_name(stored_name))
+        and (
+            stored_name not in deployed
+            or db.conn.scalar(select(reported.where(_is_of(queue, stored_name)).exists()))
         )
+    ]
+
+
+def _close_for_returned_jobs(db: AppConnection, registry: Registry) -> None:
+    """Close the incidents of this release's jobs that are not due. Those of the others close when they run."""
+    returned = [
+        (queue, name)
+        for queue, name in _list_task_functions(db)
+        if name in registry.arguments and incidents.is_unregistered(db.conn, name)
+    ]
+    for queue, name in returned:
+        is_later = _is_of(queue, name), task_rows.c.ready_at > db.now
+        cleared = update(task_rows).where(*is_later, _is_reported(db, UNREGISTERED))
+        task_ids = db.conn.scalars(cleared.values(last_error=None).returning(task_rows.c.task_id))
+        incidents.close_subjects(db, task_ids.all(), only=UNREGISTERED)
+
+
+def _list_task_functions(db: AppConnection) -> list[tuple[str, str]]:
+    """Return the queue and name of each handler, job and outbox that has unfinished tasks."""
+    return [
+        (queue, name)
+        for queue, name in list_functions(db)
+        if name and (queue == HANDLE_QUEUE or queue.startswith("publish:"))
+    ]
+
+
+def _lock_unreported(
+    db: AppConnection,
+    functions: Collection[tuple[str, str]],
+    condition: ColumnElement[bool],
+    *,
+    limit: int,
+) -> dict[UUID, str]:
+    """Return the function of each idle task of ``functions`` that is not in their incident yet."""
+    if not functions:
+        return {}
+    rows = db.conn.execute(
+        select(task_rows.c.task_id, task_rows.c.function)
+        .where(or_(*(_is_of(queue, name) for queue, name in functions)), condition)
+        .where(_is_idle(db), ~_is_reported(db, UNREGISTERED))
         .limit(limit)
         # Without the lock, another worker could finish a task before it is reported.
         .with_for_update(skip_locked=True)
-    ).all()
-    for task_id, name in overdue:
-        error = (
-            f"No running worker has {name}. Deploy a release that has it. If it was deleted on purpose, "
-            f'run `landed admin remove-handler "{name}"` and discard this work.'
-        )
-        tasks.record_failure(db.conn, task_id, error, attempts=0)
-        report_unrunnable(db, task_id, name, error)
-    return stepped_aside + len(overdue)
+    )
+    return dict(rows.all())
 
 
 def report_unclaimed_effects(db: AppConnection, known: Collection[str], *, limit: int) -> int:
@@ -403,7 +515,9 @@ def report_unclaimed_effects(db: AppConnection, known: Collection[str], *, limit
         select(task_rows.c.task_id)
         .where(
             task_rows.c.queue.in_(sorted(queues)),
-            _is_overdue_and_unreported(db, MISMATCH),
+            _is_overdue(db),
+            _is_idle(db),
+            ~_is_reported(db, MISMATCH),
         )
         .limit(limit)
     ).all()
@@ -420,15 +534,23 @@ def report_unclaimed_effects(db: AppConnection, known: Collection[str], *, limit
     return len(overdue)
 
 
-def _is_overdue_and_unreported(db: AppConnection, kind: str) -> ColumnElement[bool]:
-    return and_(
-        task_rows.c.ready_at < db.now - GRACE_US,
-        task_rows.c.lease_until.is_(None) | (task_rows.c.lease_until < db.now),
-        task_rows.c.run_lock.is_(None),
-        ~exists().where(
-            incidents.IS_OPEN,
-            incident_rows.c.subject_id == uuid_text(db.conn, task_rows.c.task_id),
-            incident_rows.c.kind == kind,
-            incident_rows.c.state == "open",
-        ),
+def _is_of(queue: str, stored_name: str) -> ColumnElement[bool]:
+    return and_(task_rows.c.queue == queue, task_rows.c.function == stored_name)
+
+
+def _is_overdue(db: AppConnection) -> ColumnElement[bool]:
+    return task_rows.c.ready_at < db.now - GRACE_US
+
+
+def _is_idle(db: AppConnection) -> ColumnElement[bool]:
+    has_no_lease = task_rows.c.lease_until.is_(None) | (task_rows.c.lease_until < db.now)
+    return has_no_lease & task_rows.c.run_lock.is_(None)
+
+
+def _is_reported(db: AppConnection, kind: str) -> ColumnElement[bool]:
+    return exists().where(
+        incidents.IS_OPEN,
+        incident_rows.c.subject_id == uuid_text(db.conn, task_rows.c.task_id),
+        incident_rows.c.kind == kind,
+        incident_rows.c.state == "open",
     )

@@ -67,6 +67,7 @@ MESSAGES = {
     "ops/triage/incident_text.py": [
         "is waiting, but no worker is running",
         "has an unknown outcome",
+        "is waiting for a missing function",
         "has finished, but its done function failed",
     ],
     "testing/app_harness.py": [

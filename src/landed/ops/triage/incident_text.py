@@ -360,6 +360,13 @@ KINDS: Final[Mapping[str, IncidentText]] = {
         description_many="The payloads are stored unchanged, and {release} does not accept them. Deploy a release "
         "that does.",
     ),
+    "unregistered": IncidentText(
+        "is waiting for a missing function",
+        "No running worker has the code for this work, as after a rollback. The work is stored, and runs "
+        "when a release with {function} returns. Other functions are not affected, except for later work "
+        "with the same order_by= key, which waits. Discarding drops only these tasks of {function}.",
+        (_DISCARD,),
+    ),
     "no_key": IncidentText(
         "cannot be decrypted",
         "{detail}. Processing then resumes automatically.",
@@ -586,6 +593,7 @@ KIND_OF: Final[Mapping[str, str]] = {
     OVERDUE: OVERDUE,
     NEVER_FINISHES: NEVER_FINISHES,
     "unreadable": "unreadable",
+    "unregistered": "unregistered",
     NO_KEY: "no_key",
     "arguments_mismatch": "arguments_mismatch",
     "publisher_failing": "redelivering",

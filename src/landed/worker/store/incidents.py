@@ -26,6 +26,7 @@ from landed._internal.config import prepare_error, read_setting
 from landed.db.connection import AppConnection, insert_into
 from landed.db.tables import alerts, incidents
 from landed.worker.store import claims, tasks
+from landed.worker.store.subscriptions import display_name
 
 ALERT_QUEUE = "alert"
 STILL_FAILING: Final = "still_failing"
@@ -326,15 +327,43 @@ def wait_for_key(db: AppConnection, claim: claims.Claim, why: str) -> None:
     )
 
 
-UNREADABLE: Final = "unreadable"
-"""The kind of the incident about a task that the running release cannot run."""
+UNREGISTERED: Final = "unregistered"
+"""The kind of the incident about a task whose function no running worker has."""
 
 
-def is_unrunnable(conn: Connection, function: str) -> bool:
-    """Return whether ``report_unrunnable`` has an open incident for a function."""
-    is_reported = incidents.c.cause == cause_digest(UNREADABLE, function)
+def unregistered_cause(stored_name: str) -> str:
+    """Return the id of a missing function's incident. All event types of a handler share it."""
+    return cause_digest(UNREGISTERED, display_name(stored_name))
+
+
+def is_unregistered(conn: Connection, stored_name: str) -> bool:
+    """Return whether ``report_unregistered`` has an open incident for a function."""
+    is_reported = incidents.c.cause == unregistered_cause(stored_name)
     query = select(incidents.c.incident_id).where(IS_OPEN, is_reported)
     return conn.execute(query.limit(1)).first() is not None
+
+
+def report_unregistered(
+    db: AppConnection, task_id: UUID, stored_name: str, error: str, *, is_known: bool = False
+) -> None:
+    """Add a task to the incident of a function that no running worker has."""
+    tasks.record_failure(db.conn, task_id, error, attempts=0)
+    open_incident(
+        db,
+        NewIncident(
+            kind=UNREGISTERED,
+            subject_kind=tasks.TASK,
+            subject_id=str(task_id),
+            severity="warning",
+            description=error,
+            cause=unregistered_cause(stored_name),
+            is_known=is_known,
+        ),
+    )
+
+
+UNREADABLE: Final = "unreadable"
+"""The kind of the incident about a task whose payload the running release does not accept."""
 
 
 def report_unrunnable(db: AppConnection, task_id: UUID, function: str, error: str) -> None:

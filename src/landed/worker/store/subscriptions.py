@@ -95,6 +95,12 @@ def remove(conn: Connection, name: str | None = None) -> list[str]:
     return sorted(conn.execute(statement).scalars())
 
 
+def find_handlers(conn: Connection, shared_name: str) -> set[str]:
+    """Return the names under which a function's work is enqueued, in all releases."""
+    query = select(functions.c.function).where(functions.c.shared_name == shared_name)
+    return set(conn.scalars(query.where(_IS_SUBSCRIPTION)))
+
+
 def find_other_names(conn: Connection, shared_name: str) -> set[str]:
     """Return the earlier and later names of a handler's function."""
     own_lineage = select(functions.c.lineage).where(functions.c.shared_name == shared_name)
