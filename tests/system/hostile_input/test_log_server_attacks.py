@@ -165,13 +165,14 @@ def peak_kib(pid: int) -> int:
 
 
 @pytest.mark.long
-async def test_log_server_memory_stays_below_256_mb_with_unfinished_requests_and_unread_responses(
+async def test_log_server_memory_is_bounded_with_unfinished_requests_and_unread_responses(
     tmp_path: Path,
 ) -> None:
     """Guards against clients that fill the memory with unfinished requests or unread responses."""
     large = write(1, value=bytes(15 * MIB))
     with Serving(f"sqlite:///{tmp_path}/log.db") as serving:
         peers = []
+        initial_kib = peak_kib(serving.process.pid)
 
         async def connected() -> Peer:
             streams = await asyncio.open_connection("127.0.0.1", serving.port)
@@ -194,9 +195,10 @@ async def test_log_server_memory_stays_below_256_mb_with_unfinished_requests_and
         await asyncio.gather(*[half() for _ in range(40)])
         for peer in peers[1:]:
             peer.abort()
-        await asyncio.gather(*[deaf() for _ in range(40)])
-        await asyncio.sleep(1)
-        assert peak_kib(serving.process.pid) < 256 * 1024
+        await asyncio.gather(*[deaf() for _ in range(160)])
         assert isinstance(await honest.ask(write(2)), Appended)
+        await honest.ask(Read(key(2)))  # it waits behind the other reads
+        growth_kib = peak_kib(serving.process.pid) - initial_kib
         for peer in peers:
             peer.abort()
+        assert growth_kib < 350 * 1024

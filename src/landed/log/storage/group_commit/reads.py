@@ -257,6 +257,9 @@ class RecentEntries:
 # --- Reads of pages, aggregate details and the feed. They see only durable state.
 
 
+_JOB_BYTES_MAX: Final = 2**20
+
+
 class _PageRead(NamedTuple):
     """A queued request for a page of events, with the aggregate's version when it was queued."""
 
@@ -303,6 +306,8 @@ class LogReader:
         self._loop = asyncio.get_running_loop()
         self._waiting_for_cache: list[tuple[Read | GetDetails, ResponseCallback]] = []
         self._queued: list[_PageRead] = []
+        self._reading = 0
+        """Threads that are reading pages."""
         self._waiters: dict[int, _FeedWaiter] = {}
         self._waiter_id = 0
         self._running = 0
@@ -371,38 +376,60 @@ class LogReader:
     # --- pages
 
     def _dispatch(self) -> None:
-        """Distribute the queued reads among the reader threads, one job per thread."""
+        """Distribute the queued reads among the free reader threads, one job per thread."""
+        free_threads = self._limits.readers_max - self._reading
+        if not (self._queued and free_threads):
+            return
         queued = self._queued
         self._queued = []
-        share = math.ceil(len(queued) / self._limits.readers_max)
+        share = math.ceil(len(queued) / free_threads)
         for start in range(0, len(queued), share):
             part = queued[start : start + share]
+            self._reading += 1
             self._running += 1
             future = self._loop.run_in_executor(self._executor, self._read_part, part)
             future.add_done_callback(partial(self._finish_part, part))
 
     def _read_part(self, part: list[_PageRead]) -> list[LogResponse]:
+        """Return the responses to the first reads, and stop once they are large.
+
+        Otherwise the pages of any number of clients would be in memory at once.
+        """
         budget = self._limits.max_response_size
         responses: list[LogResponse] = []
+        size = 0
         for read, head, _ in part:
+            response: LogResponse
             try:
-                responses.append(self._store.read(read, head, budget))
+                response = self._store.read(read, head, budget)
             except StorageError as error:
-                responses.append(Unknown(f"the store could not be read: {error}"))
+                response = Unknown(f"the store could not be read: {error}")
+            responses.append(response)
+            if isinstance(response, Page):
+                size += sum(
+                    len(event.value) for batch in response.batches for event in batch.events
+                )
+            if size > _JOB_BYTES_MAX:
+                break
         return responses
 
     def _finish_part(
         self, part: list[_PageRead], future: asyncio.Future[list[LogResponse]]
     ) -> None:
         self._running -= 1
+        self._reading -= 1
         error = future.exception()
+        if error is None:
+            self._queued[:0] = part[len(future.result()) :]
+        if self._queued:
+            self._loop.call_soon(self._dispatch)
         if error is not None:
             self._on_event("writer.read_failed", {"error": repr(error), "reads": len(part)})
             for _, _, done in part:
                 done(Unknown(f"the store could not be read: {error!r}"))
             self._on_finished()
             return
-        for (read, head, done), response in zip(part, future.result(), strict=True):
+        for (read, head, done), response in zip(part, future.result(), strict=False):
             if isinstance(response, BelowFirstVersion | AggregateMissing):
                 if self._is_outdated(read, head):
                     self.submit(read, done)
