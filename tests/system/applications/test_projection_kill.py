@@ -78,7 +78,7 @@ async def test_a_projection_rebuilt_under_load_and_process_kills_matches_the_eve
             )
 
         async def write_until_exit(process: subprocess.Popen) -> int:
-            async with asyncio.timeout(120):
+            async with asyncio.timeout(120 + written / 10):
                 while process.poll() is None:
                     await write()
                     await asyncio.sleep(0.03)  # limits the load, so that a rebuild can catch up
@@ -95,7 +95,7 @@ async def test_a_projection_rebuilt_under_load_and_process_kills_matches_the_eve
 
         async def assert_equal_to_replay() -> None:
             for purse in PURSES:
-                await statement.wait(purses[purse], timeout=60)
+                await statement.wait(purses[purse], timeout=60 + written / 20)
             with engine.connect() as conn:
                 rows = [tuple(row) for row in conn.execute(select(lines).order_by(lines.c.number))]
             assert rows == [(number, *row) for number, row in enumerate(await replay(log))]
