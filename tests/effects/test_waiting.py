@@ -2,6 +2,7 @@
 
 import asyncio
 import threading
+import time
 from contextlib import AsyncExitStack, asynccontextmanager
 from types import SimpleNamespace
 
@@ -46,6 +47,27 @@ async def charging(shop, payments, *, is_remote=False):
             for payment in payments:
                 charge.later(db, payment)
         yield charge, gates
+
+
+@pytest.mark.slow
+@pytest.mark.real_loop
+async def test_a_thread_waits_by_default_only_briefly_for_an_effect_that_is_not_being_sent(shop):
+    async def time_wait(key, **options):
+        began = time.monotonic()
+        result = await asyncio.to_thread(charge.wait_sync, key, **options)
+        assert result.succeeded is None
+        return time.monotonic() - began
+
+    async with charging(shop, [1]) as (charge, _):
+        while (await charge.get(1)).state != "sending":
+            await charge.wait(1, timeout=0.05)
+        with shop.sessions.begin() as db:
+            charge.options(after=3600).later(db, 2)
+        sending = asyncio.create_task(time_wait(1))
+        assert 1 < await time_wait(2) < 6
+        assert await time_wait(2) < 1.5  # a client's retry
+        assert await time_wait(2, timeout=3) >= 3
+        assert await sending >= 10
 
 
 async def test_waiting_for_an_effect_also_waits_for_its_done_function(shop):

@@ -402,20 +402,21 @@ class Effect(TaskDefinition[Result], Generic[P]):
         with reporting_unavailability():
             key, call_id = await runtime.database.transact(enqueue)
         runtime.notify()
-        return await self._wait(key, tenant, 10.0 if wait is None else wait, call_id=call_id)
+        return await self._wait(key, tenant, wait, call_id=call_id)
 
     def now_sync(self, /, *args: P.args, **kwargs: P.kwargs) -> Result:
         """Enqueue the effect, and block while waiting for its result. The sync version of ``now``.
 
-        A worker must be running in another thread or process to execute the effect.
+        A worker must be running in another thread or process to execute the effect. Without
+        ``options(wait=)``, it returns early as ``wait_sync`` does.
         """
         call = partial(self.now, *args, **kwargs)
         return block_on(self._runtime, f"{self.name}.now", self._resolve_tenant("now_sync"), call)
 
-    async def wait(self, key: object, /, *, timeout: timedelta | float = 10.0) -> Result:
+    async def wait(self, key: object, /, *, timeout: timedelta | float | None = None) -> Result:
         """Wait until a committed effect and its ``done`` functions have finished, and return the result.
 
-        The wait holds no database connection. After ``timeout``, a ``timedelta`` or seconds,
+        The wait holds no database connection. After ``timeout``, a ``timedelta`` or seconds (10 by default),
         ``succeeded`` is ``None`` and the work continues. An unexpected 4xx returns at once, with ``succeeded=None`` and its
         ``status_code``, because an operator may still retry it. See docs/guides/payments.md.
 
@@ -427,16 +428,22 @@ class Effect(TaskDefinition[Result], Generic[P]):
         check_no_transaction(f"{self.name}.wait")
         stored_key = self._stored_key(key)
         tenant = self._resolve_tenant("wait")
-        timeout_s = parse_wait_s(f"{self.name}.wait", "timeout", timeout)
+        timeout_s = None
+        if timeout is not None:
+            timeout_s = parse_wait_s(f"{self.name}.wait", "timeout", timeout)
         return await self._wait(stored_key, tenant, timeout_s)
 
-    def wait_sync(self, key: object, /, *, timeout: timedelta | float = 10.0) -> Result:
-        """Block until a committed effect and its ``done`` functions have finished. See ``wait``."""
+    def wait_sync(self, key: object, /, *, timeout: timedelta | float | None = None) -> Result:
+        """Block until a committed effect and its ``done`` functions have finished. See ``wait``.
+
+        Without ``timeout``, it returns early with ``succeeded=None`` if the effect is two seconds old and
+        is not being sent, as during an outage or a backlog. That keeps a server's threads free.
+        """
         call = partial(self.wait, key, timeout=timeout)
         return block_on(self._runtime, f"{self.name}.wait", self._resolve_tenant("wait_sync"), call)
 
     async def _wait(
-        self, key: str, tenant: str | None, timeout_s: float, *, call_id: str | None = None
+        self, key: str, tenant: str | None, timeout_s: float | None, *, call_id: str | None = None
     ) -> Result:
         effect, is_finished = await wait_for_effect(
             self._runtime,

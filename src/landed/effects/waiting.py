@@ -15,7 +15,7 @@ from landed._internal.errors import ConfigurationError, StorageError
 from landed.db.connection import AppConnection, is_outage
 from landed.db.database import reporting_unavailability
 from landed.db.tables import effects, tasks
-from landed.effects.rules.states import TERMINAL
+from landed.effects.rules.states import TERMINAL, EffectState
 from landed.effects.store.records import EffectView, effect_queue, is_not_terminal, view_by_key
 from landed.worker.definitions.tenants import choose_tenant
 from landed.worker.runtime import Runtime
@@ -24,6 +24,10 @@ from landed.worker.transaction.sessions import is_in_managed_transaction
 
 R = TypeVar("R")
 
+DEFAULT_WAIT_S: Final = 10.0
+_IDLE_WAIT_S: Final = 2.0
+"""The age of an effect after which a thread waits for it by default only while it is being sent."""
+_IDLE_CHECK_S: Final = 0.5
 _OUTAGE_PAUSE_S: Final = 0.25
 
 
@@ -38,22 +42,30 @@ async def wait_for_effect(
     runtime: Runtime,
     identity: tuple[str, str, str, str | None],
     *,
-    timeout_s: float,
+    timeout_s: float | None,
     includes_done: bool,
 ) -> tuple[EffectView, bool]:
     """Wait for an effect. Return its last state, and whether it has finished.
 
     ``identity`` is its API, name, key and tenant. With ``includes_done``, the effect has finished
     only when its ``done`` functions have finished too.
+
+    Without ``timeout_s``, a blocked thread does not wait for an effect that is queued or between
+    attempts for long. During a provider's outage, such waits would take all of a server's threads.
     """
+    frees_thread = timeout_s is None and blocking.is_blocking()
+    age_s = 0.0
 
     def read(db: AppConnection) -> tuple[EffectView, bool]:
+        nonlocal age_s
         effect = view_by_key(db, *identity)
         if effect is None:
             raise LookupError(
                 f"{identity[1]} has no committed effect with the key {identity[2]!r}. Commit the "
                 f"transaction that calls {identity[1]}.later before you wait."
             )
+        if frees_thread:
+            age_s = (db.now_us() - effect.created_at) / 1_000_000
         subject = AwaitedEffect(effect.effect_id, includes_done)
         return effect, effect.state in TERMINAL and not _select_unfinished([subject], db)
 
@@ -62,10 +74,13 @@ async def wait_for_effect(
 
     async def wait_and_read() -> tuple[EffectView, bool]:
         subject = AwaitedEffect(effect.effect_id, includes_done)
-        await runtime.waiters.wait(subject, find_unfinished, deadline=deadline)
+        until = deadline
+        if frees_thread:
+            until = min(deadline, blocking.now_s() + max(_IDLE_WAIT_S - age_s, _IDLE_CHECK_S))
+        await runtime.waiters.wait(subject, find_unfinished, deadline=until)
         return await runtime.database.read(read)
 
-    deadline = blocking.now_s() + timeout_s
+    deadline = blocking.now_s() + (DEFAULT_WAIT_S if timeout_s is None else timeout_s)
     with reporting_unavailability():
         effect, is_finished = await _outlast_outage(lambda: runtime.database.read(read), deadline)
     if not is_finished and runtime.run_queue is not None:  # a test without a worker
@@ -77,6 +92,9 @@ async def wait_for_effect(
         await runtime.before_async_wait()
     try:
         while not is_finished and blocking.now_s() < deadline:
+            is_idle = effect.state is not EffectState.SENDING and effect.state not in TERMINAL
+            if frees_thread and is_idle and age_s >= _IDLE_WAIT_S:
+                break
             effect, is_finished = await _outlast_outage(wait_and_read, deadline)
     except StorageError as e:
         if not is_outage(e):  # otherwise the effect was last seen in progress, as after any timeout

@@ -67,7 +67,7 @@ def pay(
     db: Annotated[Session, Depends(get_db)],
 ):
     payment = landed.run_sync(open_payment, key, db, user.id, order_id, card)
-    result = charge.wait_sync(payment, timeout=10)
+    result = charge.wait_sync(payment)
     if result.succeeded is None:
         raise Rejected("payment_pending", status=409, retryable=True)
     if not result.succeeded:

@@ -49,7 +49,7 @@ def open_payment(session: Session, user: int, order: int, card: str) -> int:
 def pay(order):
     key, card = landed.idempotency_key(), request.json["card"]
     payment = landed.run_sync(open_payment, key, db.session, current_user.id, order, card)
-    result = charge.wait_sync(payment, timeout=10)
+    result = charge.wait_sync(payment)
     if result.succeeded is None:
         raise Rejected("payment_pending", status=409, retryable=True)
     if not result.succeeded:
