@@ -2,15 +2,18 @@
 
 import asyncio
 import json
+from contextlib import nullcontext
+from types import SimpleNamespace
 
 import httpx
 import pytest
 from sqlalchemy import event, update
 
-from landed import NotFound
+from landed import Landed, NotFound, Tenants
 from landed.cli.app import run
 from landed.db.tables import tasks
 from landed.ops import timeline
+from landed.outbox import Delivered, NotDelivered
 from tests.effects.test_next_step import Shop
 from tests.support.databases import on_sqlite
 
@@ -57,6 +60,33 @@ async def test_a_search_finds_compound_keys_and_names_each_function(app_db, cli)
     }
     assert headings(await cli("explain mail/7")) == {"mail (order/7:über) is queued"}
     assert "Nothing matches" in await cli("explain order/%")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("tenant", [None, "acme"])
+async def test_a_search_finds_a_message_by_the_subject_of_its_incident(app_db, cli, tenant):
+    shop = Shop(app_db)
+    tenants = Tenants(current=lambda: tenant, activate=nullcontext) if tenant else None
+    shop.landed = Landed("tests", shop.sessions, caller="anonymous", tenants=tenants)
+    results = [NotDelivered("HTTP 503"), Delivered()]
+    sink = SimpleNamespace(send=lambda _: results.pop(0))
+    stock = shop.landed.outbox("stock", sink, retries=0)
+    async with shop:
+        with shop.sessions.begin() as db:
+            id = stock.publish(db, "sold", {})
+        subject = f"acme:{id}" if tenant else str(id)
+        await shop.work()
+        assert f"{subject} could not be delivered by the outbox stock" in await cli(
+            "incidents list"
+        )
+        for text in subject, id:
+            (found,) = (await shop.http("GET", f"/api/find?q={text}")).json()["found"]
+            assert found["subject"] == found["incident"]["subject"] == subject
+            assert headings(await cli(f"explain {text}")) == {f"sold ({subject}) is parked"}
+        assert "Nothing matches" in await cli(f"explain other:{id}")
+        await cli(f"incidents resolve {subject} retry")
+        await shop.work()
+    assert headings(await cli(f"explain {subject}")) == {f"sold ({subject}) is done"}
 
 
 @on_sqlite

@@ -16,6 +16,7 @@ from sqlalchemy import select, update
 from sqlalchemy.orm import sessionmaker
 
 from landed import Landed
+from landed.db.tables import attempts, queues
 from landed.ops.triage.incidents import IncidentList
 from landed.outbox import Delivered, NotDelivered, OutgoingMessage
 from landed.outbox.sinks import SendResult
@@ -259,17 +260,33 @@ def test_an_alert_is_retried_for_a_failing_sink_without_duplicates_for_a_healthy
     assert "no route" in json.dumps(well[0])
 
 
-def test_messages_that_keep_failing_share_an_incident_until_they_are_delivered(app_db: AppDb):
-    def count_subjects() -> list[int]:
-        listed, _ = app_db.transact(lambda conn: IncidentList(app_db.on(conn)).page())
-        return [incident["count"] for incident in listed]
-
-    bus = Bus(lambda _: NotDelivered("HTTP 401") if len(bus.reached) <= 20 else None)
+@pytest.mark.parametrize(("outage_s", "count"), [(180, 0), (240, 1)])
+def test_a_broker_outage_opens_an_incident_after_four_minutes(app_db: AppDb, outage_s, count):
+    bus = Bus(lambda _: NotDelivered("refused", kind="unavailable"))
+    earlier = update(queues).values(failing_since=queues.c.failing_since - outage_s * 1_000_000)
     with shop(app_db) as made:
-        loop, counts = publisher(made, bus, retries=None), []
+        publish(made, ("a", None))
+        once(publisher(made, bus))
+        app_db.transact(lambda conn: conn.execute(earlier))
+        make_due(made)
+        once(publisher(made, bus))
+        assert app_db.transact(lambda conn: IncidentList(app_db.on(conn)).total()) == count
+
+
+def test_messages_that_keep_failing_share_an_incident_until_they_are_delivered(app_db: AppDb):
+    def fail(times: int, *, after_s: int = 0) -> list[str]:
+        earlier = update(attempts).values(started_at=attempts.c.started_at - after_s * 1_000_000)
+        app_db.transact(lambda conn: conn.execute(earlier))
+        for _ in range(times):
+            runner.run(loop.run_once())
+        listed, _ = app_db.transact(lambda conn: IncidentList(app_db.on(conn)).page())
+        return [f"{incident['subject']} {incident['summary']}" for incident in listed]
+
+    bus = Bus(lambda _: NotDelivered("HTTP 503") if len(bus.reached) <= 24 else None)
+    with shop(app_db) as made, asyncio.Runner() as runner:
+        loop = publisher(made, bus, retries=None)
         publish(made, ("a", "1"), ("b", "2"))
-        with asyncio.Runner() as runner:
-            for _ in range(11):
-                runner.run(loop.run_once())
-                counts.append(count_subjects())
-    assert counts == [[]] * 8 + [[2], [2], []]
+        assert fail(10) == [], "many attempts in a short outage"
+        assert fail(1, after_s=180) == []
+        assert fail(1, after_s=60) == ["2 messages are not being delivered by the outbox bus"]
+        assert fail(1) == []

@@ -17,11 +17,13 @@ from sqlalchemy import ColumnElement, Connection, FromClause, RowMapping, Text, 
 
 from landed._internal.tenants import format_subject, scoped, unscoped
 from landed.db.connection import AppConnection
+from landed.db.statements import distinct_pairs
 from landed.db.tables import (
     attempts,
     audit_log,
     effect_causes,
     effects,
+    finished_tasks,
     incidents,
     quarantine,
     receipt_conflicts,
@@ -64,7 +66,7 @@ _IDS: Final = (
 def find_subjects(
     conn: Connection, text: str, *, limit: int | None = MATCHES_MAX, is_certain: bool = False
 ) -> list[UUID]:
-    """Return the ids of the effects, events and jobs that match a search, oldest first.
+    """Return the ids of the effects, events, jobs and messages that match a search, oldest first.
 
     A search for ``order/77`` also finds events whose key is just ``77``. Pass ``is_certain=True``
     to include such events only if their type contains ``order``. ``acme:order/77`` searches only
@@ -126,6 +128,8 @@ def _search(
     id = _parse_uuid(text)
     if id is not None and tenant is None:
         yield from ids_of(conn, id, limit)
+    if id is not None:
+        yield from _find_messages(conn, id, tenant)
     yield from _find_ids(conn, receipts, "event_id", text, limit, tenant)
     yield from _find_ids(conn, receipts, "subject", text, limit, tenant)
     yield from _find_ids(conn, effects, "effect_key", text, limit, tenant)
@@ -156,6 +160,21 @@ def _search(
             if is_certain:
                 events = events.where(receipts.c.type.icontains(word, autoescape=True))
             yield from conn.execute(events.limit(limit)).scalars()
+
+
+def _find_messages(conn: Connection, id: UUID, tenant: str | None) -> Iterator[UUID]:
+    """Yield the task of the message with this id, which ``publish`` returns and incidents show."""
+    # The id is the task's key, whose index also needs the outbox's name.
+    for table in tasks, finished_tasks:
+        pairs = conn.execute(distinct_pairs(table, "kind", "function", "key"))
+        outboxes = [function for kind, function in pairs if kind == "message"]
+        query = select(table.c.task_id).where(
+            table.c.kind == "message",
+            table.c.function.in_(outboxes),
+            table.c.key == str(id),
+            *_in_tenant(table, tenant),
+        )
+        yield from conn.scalars(query)
 
 
 def _find_ids(
@@ -346,7 +365,9 @@ class _TimelineLoader:
 
     def _job_timeline(self, row: RowMapping) -> Timeline:
         name = row["type"] or row["function"]
-        subject = subscriptions.format_key(self._key_prefixes, name, row["key"])
+        subject = row["key"]  # a message is named by its id, as in its incident
+        if row["kind"] != "message":
+            subject = subscriptions.format_key(self._key_prefixes, name, row["key"])
         enqueued = TimelineEntry(row["created_at"], "The task was enqueued", name)
         return Timeline(
             kind=TASK,

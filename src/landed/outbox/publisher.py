@@ -63,7 +63,7 @@ class PublishingSettings:
     With the default backoff, that takes about a day.
     """
     report_after: int = 9
-    """Failed attempts before an incident opens. With the default backoff, they take under five minutes."""
+    """Failed attempts before an incident opens, if they have also taken ``incidents.OUTAGE_S``."""
     outage_pause_s: float = 2.0
     """How long nothing is sent after a sink reports an outage."""
     backoff_us: int = 1_000_000
@@ -327,7 +327,7 @@ class Publisher(QueueRunner[claims.Claim]):
                     is_queued = tasks.record_failure(db.conn, row.task_id, error)
                     wait_s = None if result.retry_after is None else to_seconds(result.retry_after)
                     claims.requeue(db, claim, delay_us=self._delay_us(row.attempts, wait_s))
-                    if is_queued and row.attempts + 1 >= self._settings.report_after:
+                    if is_queued and self._keeps_failing(db, row):
                         cause = incidents.cause_digest("publisher_failing", self.queue)
                         self._open_incident(db, row, "publisher_failing", error, cause)
                 case "unavailable":
@@ -342,6 +342,12 @@ class Publisher(QueueRunner[claims.Claim]):
                     self._pause_destination(db, error)
                 case _:
                     assert_never(result.kind)
+
+    def _keeps_failing(self, db: AppConnection, row: tasks.TaskRow) -> bool:
+        if row.attempts + 1 < self._settings.report_after:
+            return False
+        # The delays are random, so one of many messages reaches any count early in an outage.
+        return failed_attempts.failing_for_us(db, row.task_id) >= incidents.OUTAGE_S * 1_000_000
 
     def _delay_us(self, tries: int, wait_s: float | None) -> int:
         settings = self._settings

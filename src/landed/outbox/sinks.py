@@ -112,7 +112,7 @@ class NotDelivered:
 
             - ``"failed"``: It sends the message again later.
             - ``"unavailable"``: The destination is down for all messages. It pauses the outbox briefly, and
-              does not count the attempt. An outage of more than 30 seconds opens an incident, which the
+              does not count the attempt. An outage of more than four minutes opens an incident, which the
               next successful delivery closes.
             - ``"undeliverable"``: The destination will never accept this message. It opens an incident
               instead of retrying.

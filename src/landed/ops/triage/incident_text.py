@@ -363,8 +363,9 @@ KINDS: Final[Mapping[str, IncidentText]] = {
     "unregistered": IncidentText(
         "is waiting for a missing function",
         "No running worker has the code for this work, as after a rollback. The work is stored, and runs "
-        "when a release with {function} returns. Other functions are not affected, except for later work "
-        "with the same order_by= key, which waits. Discarding drops only these tasks of {function}.",
+        "when a release with {function} returns. Later events about the same object are delayed briefly. "
+        "Later work with the same order_by= key waits until this is resolved. Other work is not affected. "
+        "Discarding drops only these tasks of {function}.",
         (_DISCARD,),
     ),
     "no_key": IncidentText(
@@ -373,7 +374,7 @@ KINDS: Final[Mapping[str, IncidentText]] = {
         (_DISCARD,),
     ),
     "undelivered": IncidentText(
-        "could not be delivered",
+        "could not be delivered by the outbox {function}",
         (
             "The message is stored. Later messages with the same order key are blocked until "
             "you resolve this."
@@ -383,13 +384,13 @@ KINDS: Final[Mapping[str, IncidentText]] = {
         "resolve this.",
     ),
     "redelivering": IncidentText(
-        "is not being delivered",
+        "is not being delivered by the outbox {function}",
         "Landed keeps retrying, and closes this incident when that succeeds. Later messages with "
         "the same order key wait.",
         _RETRY_OR_DISCARD,
     ),
     "skipped": IncidentText(
-        "could not be delivered and was skipped",
+        "could not be delivered by the outbox {function} and was skipped",
         (
             "Later messages are delivered as usual, because this outbox is configured to skip "
             "failures."
@@ -541,7 +542,7 @@ def format_texts(kind: str, count: int, words: Mapping[str, Any]) -> dict[str, A
         next_step_text = words.get("next_many", next_step_text)
     return {
         "kind": kind,
-        "summary": summary,
+        "summary": summary.format(**words),
         "description": words.get("cause", "") + description.format(**words) + next_step_text,
         "actions": [
             _format_action(option, words, is_many=is_many)
@@ -781,6 +782,8 @@ class Subjects:
             )
         about = row.subject or row.event_id
         words |= {"is_unnamed": about is None}
+        if row.kind == "message":
+            words |= {"many": "messages"}
         return SubjectInfo(kind, about or row.key, words, error, _event_id_rows(row))
 
     def _describe_event(self, kind: str, incident: IncidentRow, row: Row[Any]) -> SubjectInfo:

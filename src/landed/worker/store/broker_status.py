@@ -13,7 +13,7 @@ from landed.worker.store import incidents
 
 LEASE_S: Final = 10.0
 """How long the inbox of a killed exclusive reader waits for another worker."""
-INCIDENT_AFTER_S: Final = 30.0
+INCIDENT_AFTER_S: Final = incidents.OUTAGE_S
 """Shorter outages, such as a broker's restart, open no incident."""
 UNAVAILABLE: Final = "broker_unavailable"
 _INBOX: Final = "inbox:"

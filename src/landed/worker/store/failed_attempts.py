@@ -61,3 +61,9 @@ def record(db: AppConnection, task_id: UUID, attempt: FailedAttempt) -> None:
     if number > RETAINED_MAX:
         is_old = attempts.c.attempt_no.between(2, number - RETAINED_MAX + 1)
         db.conn.execute(delete(attempts).where(is_of_task, is_old))
+
+
+def failing_for_us(db: AppConnection, task_id: UUID) -> int:
+    """Return the microseconds from the start of a task's first failed attempt to that of its latest."""
+    span = func.max(attempts.c.started_at) - func.min(attempts.c.started_at)
+    return db.conn.scalar(select(span).where(attempts.c.task_id == task_id)) or 0
