@@ -11,11 +11,15 @@ from select import select as wait_readable
 
 import httpx
 import pytest
+from fastapi import FastAPI
+from flask import Flask
 from sqlalchemy import create_engine, event, inspect, select
 from sqlalchemy.orm import Session, sessionmaker
 
 from landed import Api, Key, Landed, ReceivedEvent, Result
 from landed.aggregates import AggregateEvent, Store
+from landed.fastapi import install
+from landed.flask import init_app
 from landed.providers import Stripe
 from landed.testing import harness
 from tests.aggregates.shop import Card, evolve_card, issue
@@ -249,3 +253,39 @@ async def test_a_simulated_week_does_not_poll_an_effect_that_waits_for_an_operat
         await world.settle(after=timedelta(days=7))
         assert (await notify.get(1)).state == "unknown"
     assert len(statements) < 7 * 24 * 4, "fewer than one statement for each of a worker's checks"
+
+
+@on_sqlite
+@pytest.mark.parametrize("framework", ["flask", "fastapi"])
+async def test_each_harness_receives_the_webhooks_posted_to_a_shared_app(app_db, framework):
+    """Guards against a receiver that keeps the connection of an earlier test."""
+    engine = create_engine(app_db.url)
+    landed = Landed("shop", sessionmaker(engine))
+    stripe = landed.webhooks(Stripe("whsec_" + "k3Jx9Qw7" * 4))
+    handled = []
+    stripe.on("charge.refunded", name="refunded", atomic=False)(
+        lambda event: handled.append(event.id)
+    )
+    if framework == "flask":
+        app = Flask(__name__)
+        init_app(landed, app)
+    else:
+        app = FastAPI()
+        install(landed, app)
+
+    async def post(id):
+        stripe.provider.load_for_testing()
+        headers, body = stripe.provider.sign("charge.refunded", {"id": "ch_1"}, id)
+        if framework == "flask":
+            return app.test_client().post("/landed/stripe", data=body, headers=headers)
+        async with httpx.AsyncClient(transport=httpx.ASGITransport(app)) as client:
+            return await client.post("http://test/landed/stripe", content=body, headers=headers)
+
+    for id in ("evt_1", "evt_2"):
+        with engine.connect() as conn, conn.begin() as transaction:
+            async with harness(landed, conn) as world:
+                assert (await post(id)).status_code == 200
+                await world.settle()
+            transaction.rollback()
+    assert handled == ["evt_1", "evt_2"]
+    engine.dispose()

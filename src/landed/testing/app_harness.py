@@ -106,8 +106,13 @@ async def harness(
         stack.callback(sessions.kw.clear)
         sessions.configure(bind=conn, join_transaction_mode="create_savepoint")
         test_harness = Harness(landed, conn, now=now, allow_hosts=allow_hosts)
+        # The webhook receiver keeps the connection and the registry that it was created with.
+        stack.enter_context(patch.object(landed.intake, "_app", None))
         await test_harness._start(stack)
-        yield test_harness
+        try:
+            yield test_harness
+        finally:
+            await landed.intake.close()
 
 
 class Harness:

@@ -70,7 +70,6 @@ def _borrow_django_connection(landed: Landed, stack: ExitStack) -> Connection:
     wrapper.inc_thread_sharing()  # effects read on their own threads
     stack.callback(wrapper.dec_thread_sharing)
     stack.enter_context(patch.object(runtime, "test_connection", (wrapper, conn)))
-    stack.enter_context(patch.object(landed.intake, "_app", None))  # it holds the registry
     return conn
 
 

@@ -2,6 +2,7 @@
 
 import base64
 import io
+import os
 from datetime import UTC, datetime, timedelta
 from unittest.mock import patch
 
@@ -48,6 +49,19 @@ class HarnessInTestCase(TestCase):
         assert b"reason=sold+out" in self.harness.requests[0].content
 
     test_again_after_the_rollback = test_an_enqueued_effect_is_rolled_back_with_the_test
+
+
+@pytest.mark.parametrize("order", [1, 2])
+def test_each_harness_receives_a_posted_webhook(db, client, order):
+    Order.objects.create(pk=order, state="sold out")
+    data = {"order": order, "payment": "pi_1"}
+    with harness_sync(landed) as h:
+        events.provider.load(os.environ)
+        headers, body = events.provider.sign("checkout.session.completed", data, "evt_1")
+        response = client.post("/landed/stripe", body, "application/json", headers=headers)
+        assert response.status_code == 200
+        h.settle()
+        assert h.sent(refund) == [data]
 
 
 def test_a_django_safe_string_is_accepted_as_an_effects_argument_and_as_a_stored_result(db):
