@@ -501,3 +501,52 @@ async def test_a_stored_effect_is_retried_after_final_after_has_changed(app_db):
             shop.enqueue(charge, 7)
             await shop.retry(2)
     assert received(shop) == [("7", True, 200)]
+
+
+@on_sqlite
+@pytest.mark.parametrize("final_after", [None, 30])
+async def test_an_exception_before_a_request_alerts_at_once_while_the_lookup_continues(
+    app_db, final_after
+):
+    shop = Shop(app_db)
+    settings, alerts = {}, []
+    shop.landed.on_incident(lambda incident: alerts.append(incident["summary"]))
+
+    @shop.landed.effect(shop.api, key="{order}", backoff=3600)
+    def charge(api, order: int):
+        api.post(settings["path"])
+
+    charge.lookup(final_after=final_after)(lambda api, order: NotFound())
+    async with shop:
+        shop.enqueue(charge, 1)
+        await shop.work()
+        assert alerts == ["raised an exception"]
+        await shop.retry(2)
+        (incident,) = app_db.incidents()
+        assert "Landed is still trying to find out" in incident["description"]
+        assert ", in charge" in incident["error"]["traceback"]
+        assert len(alerts) == 1
+        settings["path"] = "/charges"
+        if final_after is None:
+            assert await shop.resolve(incident, "retry") == 200
+        else:
+            change_effects(app_db, send_deadline=1)
+        await shop.retry(2)
+        assert (len(shop.requested), app_db.incidents(), app_db.find_violations()) == (1, [], [])
+
+
+@on_sqlite
+async def test_a_missing_await_opens_an_incident_at_once_despite_a_lookup(app_db):
+    shop = Shop(app_db)
+    requests = []
+
+    @shop.landed.effect(shop.api, key="{order}", backoff=3600)
+    async def charge(api, order: int):
+        requests.append(api.post("/charges"))
+
+    charge.lookup(final_after=30)(lambda api, order: NotFound())
+    async with shop:
+        shop.enqueue(charge, 1)
+        await shop.work()
+    requests[0].close()  # or Python warns that it was never awaited
+    assert [incident["kind"] for incident in app_db.incidents()] == ["not_awaited"]

@@ -82,6 +82,8 @@ _CALLER_GRACE_US: Final = 5_000_000
 """How long a waiting caller has to receive a rejection before an incident is opened."""
 _CRITICAL_REASONS: Final = (EffectReason.KEY_CONFLICT, EffectReason.KEY_EXPIRED)
 """The reasons for an unknown outcome that are also the kinds of their incidents."""
+_BUG_REASONS: Final = (EffectReason.FUNCTION_ERROR, EffectReason.NOT_AWAITED)
+"""The reasons that open an incident at once. A lookup may resolve the outcome, but the bug remains."""
 _ERROR_TYPE: Final = re.compile(r"\w+(?=: )")
 _CANCEL_TRIGGERS: Final = {
     EffectReason.EXPIRED: EffectTrigger.EXPIRED,
@@ -388,6 +390,8 @@ def schedule(
             report_expired_key(db, effect, contract)
         if step is NextStep.REVIEW:
             request_review(db, effect)
+        elif effect.reason in _BUG_REASONS:
+            report_unknown(db, effect_id, why="its function appears to have a bug")
         elif step is not NextStep.RESEND and _have_retries_ended(effect, contract, now_us):
             report_unknown(db, effect_id, why="it is no longer retried")
 
