@@ -309,6 +309,8 @@ class FailureRecorder:
         if needs_incident and task.handler.limits.retries is not None:
             return await self._park(task, _POISON, failure)
         delay_us = task.handler.limits.retry_delay_us(attempts, self._rng)
+        has_default_retries = delay_us is None and task.handler.limits.retries is None
+        precedes_incident = has_default_retries and attempts + 2 == self._attempts_max(task)
         if delay_us is None:
             delay_us = self._backoff_us(attempts)
         if needs_incident:  # even with backoff=0
@@ -329,8 +331,13 @@ class FailureRecorder:
             if failure.attempt is not None:
                 failed_attempts.record(db, task_id, failure.attempt)
             is_queued = tasks.record_failure(db.conn, task_id, failure.error, where=failure.where)
+            wait_us = delay_us
+            if precedes_incident:
+                # The delays are random, so one of many tasks would get there early in a short outage.
+                failing_us = failed_attempts.failing_for_us(db, task_id)
+                wait_us = max(wait_us, int(incidents.OUTAGE_S * 1_000_000) - failing_us)
             # Above READ COMMITTED, a long task's lease ends with its rollback, so it may be claimed by now.
-            claims.requeue(db, task.claim, delay_us=delay_us, ends_any_lease=True)
+            claims.requeue(db, task.claim, delay_us=wait_us, ends_any_lease=True)
             if needs_incident and is_queued:
                 # A separate group, because an incident's text must be true of all tasks in its group.
                 regrouped = failure._replace(

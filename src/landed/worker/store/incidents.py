@@ -29,7 +29,7 @@ from landed.worker.store import claims, tasks
 from landed.worker.store.subscriptions import display_name
 
 OUTAGE_S: Final = 240.0
-"""How long a broker or an outbox's destination may fail without an incident. Most outages end by themselves."""
+"""How long a task, a broker or an outbox's destination may fail without an incident. Most outages end by themselves."""
 ALERT_QUEUE = "alert"
 STILL_FAILING: Final = "still_failing"
 """The kind of the incident about a task that keeps failing and is still being retried."""
