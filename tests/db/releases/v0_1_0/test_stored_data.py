@@ -167,10 +167,12 @@ async def test_the_event_log_and_a_devices_queue_continue(databases, tmp_path):
         async with app.landed.lifespan():
             await app.balances.wait(app.cards["till"].at(3), timeout=60)
         await settle(app.landed)
+        handled = app.rows("handled")
+        projected = app.rows("projected")
     finally:
         await app.landed.close()
         app.engine.dispose()
     events = ["gift 1: 500", "gift 2: -100", "gift 3: 200", "other 1: 100"]
     events += ["till 1: 1", "till 2: 2", "till 3: 3"]
-    assert app.rows("handled") == events
-    assert app.rows("projected") == events
+    assert handled == events
+    assert projected == events
