@@ -28,28 +28,33 @@ def anyio_backend():
     return "asyncio"
 
 
-@pytest.fixture(scope="module")
+# The service reads its settings once, when it is imported. So the providers' address and the
+# database must last as long as the process, even if other modules' tests run between these.
+@pytest.fixture(scope="session")
 def listener():
     with socket.create_server(("127.0.0.1", 0)) as listener:
         yield listener
 
 
-@pytest.fixture(scope="module")
+@pytest.fixture(scope="session")
 def providers_url(listener):
     return f"http://127.0.0.1:{listener.getsockname()[1]}"
 
 
+@pytest.fixture(scope="session")
+def database_url(tmp_path_factory):
+    return f"sqlite+aiosqlite:///{tmp_path_factory.mktemp('db')}/db"
+
+
 @pytest.fixture(scope="module")
-def migrated(providers_url, tmp_path_factory):
-    """Set the environment, which the service reads when it is imported, and create the tables."""
+def migrated(providers_url, database_url):
+    """Set the service's environment, and create the tables."""
     settings = (FOLDER / "local.env").read_text().replace("http://127.0.0.1:8001", providers_url)
     with pytest.MonkeyPatch.context() as environment:
         for line in settings.splitlines():
             if not line.startswith("#"):
                 environment.setenv(*line.split("=", 1))
-        environment.setenv(
-            "DATABASE_URL", f"sqlite+aiosqlite:///{tmp_path_factory.mktemp('db')}/db"
-        )
+        environment.setenv("DATABASE_URL", database_url)
         command.upgrade(Config(FOLDER / "alembic.ini"), "head")
         yield
 
