@@ -1,3 +1,3 @@
 """The version of this release."""
 
-__version__ = "0.1.0rc3"
+__version__ = "0.1.0"

@@ -133,9 +133,9 @@ CREATE TABLE landed_finished_tasks (
 	CONSTRAINT landed_finished_tasks_kind CHECK (kind IN ('job','handler','done','message','alert')), 
 	CONSTRAINT landed_finished_tasks_state CHECK (state IN ('done','cancelled'))
 );
-INSERT INTO "landed_finished_tasks" VALUES('01a2c225017a7a4cb1e57619f4f2405c',1798553534842000,NULL,NULL,0,1,'01a2c22501637af79b598c4ece766a6a','handler','aggregates.handle/card.added','01a2c225-0163-7af7-9b59-8c4ece766a6a','card.added',NULL,NULL,NULL,'2fc6a416a329e834854183c0817af1df9e5b71aa9035a37532b40874ecd9f424','live',NULL,'done',1798553534906000,NULL,NULL);
-INSERT INTO "landed_finished_tasks" VALUES('01a2c225017a7e1a825f85c9690c1335',1798553534842000,NULL,NULL,0,1,'01a2c225016370d48ef5b7ca3ac9a1b5','handler','aggregates.handle/card.added','01a2c225-0163-70d4-8ef5-b7ca3ac9a1b5','card.added',NULL,NULL,NULL,'262fe44ab23e04a2694410f47c3532e3c9a41fad735e51abfbedc88f00080682','live',NULL,'done',1798553534931000,NULL,NULL);
-INSERT INTO "landed_finished_tasks" VALUES('01a2c225017a7de3a2ab1cb23927e928',1798553534842000,NULL,NULL,0,2,'01a2c2250163700a86bd6e521b3aecaa','handler','aggregates.handle/card.added','01a2c225-0163-700a-86bd-6e521b3aecaa','card.added',NULL,NULL,NULL,'2fc6a416a329e834854183c0817af1df9e5b71aa9035a37532b40874ecd9f424','live',NULL,'done',1798553535084000,NULL,NULL);
+INSERT INTO "landed_finished_tasks" VALUES('01a2c2bd26c4746d89167c91d8f9002e',1798563505860000,NULL,NULL,0,1,'01a2c2bd26bc7819b866fe34cf3c91b8','handler','aggregates.handle/card.added','01a2c2bd-26bc-7819-b866-fe34cf3c91b8','card.added',NULL,NULL,NULL,'0be9ae00e1505131308acaa8c706663901229e88bf60f7da1b71b3965db69ff4','live',NULL,'done',1798563505881000,NULL,NULL);
+INSERT INTO "landed_finished_tasks" VALUES('01a2c2bd26c477e1b23ae878be344a75',1798563505860000,NULL,NULL,0,1,'01a2c2bd26bc7831af882bc8bacab8d6','handler','aggregates.handle/card.added','01a2c2bd-26bc-7831-af88-2bc8bacab8d6','card.added',NULL,NULL,NULL,'845205fb69ec00fa4a0c340261008d388bd475417ae9e56cabe28a2c19d0e1e5','live',NULL,'done',1798563505888000,NULL,NULL);
+INSERT INTO "landed_finished_tasks" VALUES('01a2c2bd26c477b7bac9767788af6e6e',1798563505860000,NULL,NULL,0,2,'01a2c2bd26bc7d90bb513a50b8eb6c42','handler','aggregates.handle/card.added','01a2c2bd-26bc-7d90-bb51-3a50b8eb6c42','card.added',NULL,NULL,NULL,'0be9ae00e1505131308acaa8c706663901229e88bf60f7da1b71b3965db69ff4','live',NULL,'done',1798563505928000,NULL,NULL);
 CREATE TABLE landed_functions (
 	topic TEXT NOT NULL, 
 	function TEXT NOT NULL, 
@@ -176,7 +176,7 @@ CREATE TABLE landed_lineage (
 	is_paused BOOLEAN NOT NULL, 
 	PRIMARY KEY (id)
 );
-INSERT INTO "landed_lineage" VALUES(1,'{}',7,1798553535150000,'[]',0,0,0);
+INSERT INTO "landed_lineage" VALUES(1,'{}',7,1798563505950000,'[]',0,0,0);
 CREATE TABLE landed_markers (
 	due_at BIGINT, 
 	digest BLOB NOT NULL, 
@@ -193,14 +193,14 @@ CREATE TABLE landed_meta (
 	value TEXT NOT NULL, 
 	PRIMARY KEY (name)
 );
-INSERT INTO "landed_meta" VALUES('installation','3f765b4e75044b8baf87ba95182a9db13cd92670bb18ee3b86478961f8a89613');
-INSERT INTO "landed_meta" VALUES('digest_key','b255045c1a22cd4585c5f423190338f611506658a95d0b3364c84f881933d500');
+INSERT INTO "landed_meta" VALUES('installation','1eb5c416ce967619bf4f7dcae75fa1b8a4b516a790c202e783312804fa71e26e');
+INSERT INTO "landed_meta" VALUES('digest_key','dc6fa6c143524ff62eb636b86538650825d6d7859f5bfbc26b555ca2bc2ced7c');
 INSERT INTO "landed_meta" VALUES('app_name','cards');
-INSERT INTO "landed_meta" VALUES('digest_key_check','4760cc6daeadfc28dad9d7f770b52f5d7921974345cb3b186ed0474853f2c8ce');
+INSERT INTO "landed_meta" VALUES('digest_key_check','c44f4429ad439233461713768eccdadafe60f993233178ea1124c5163da80881');
 INSERT INTO "landed_meta" VALUES('release','{"handler aggregates.handle/card.added":{"module":"tests.db.releases.v0_1_0.cards","role":"event/aggregates/card.added"},"option tenants":{"key":"off"},"source aggregates":{"module":"tests.db.releases.v0_1_0.cards","role":"source"}}');
 INSERT INTO "landed_meta" VALUES('release/f3970d05a4932475a910d7fe06883d25','');
-INSERT INTO "landed_meta" VALUES('feed_cursor/aggregates','{"log":["504f5c98-78b2-4e84-8735-6f03bc8fc7c3",0],"after":213,"newest_ms":1798553534682}');
-INSERT INTO "landed_meta" VALUES('newest_us','1798553535183000');
+INSERT INTO "landed_meta" VALUES('feed_cursor/aggregates','{"log":["cffa6a39-4f6e-4047-adb7-9f1ac07eb221",0],"after":213,"newest_ms":1798563505810}');
+INSERT INTO "landed_meta" VALUES('newest_us','1798563505961000');
 CREATE TABLE landed_migrations (
 	tables TEXT NOT NULL, 
 	version INTEGER NOT NULL, 
@@ -208,7 +208,7 @@ CREATE TABLE landed_migrations (
 	applied_at DATETIME DEFAULT CURRENT_TIMESTAMP, 
 	PRIMARY KEY (tables, version)
 );
-INSERT INTO "landed_migrations" VALUES('core',1,1,'2026-12-29 14:12:13');
+INSERT INTO "landed_migrations" VALUES('core',1,1,'2026-12-29 16:58:25');
 CREATE TABLE landed_order_heads (
 	order_domain TEXT NOT NULL, 
 	order_key TEXT NOT NULL, 
@@ -218,8 +218,8 @@ CREATE TABLE landed_order_heads (
 	confirmed_at BIGINT, 
 	PRIMARY KEY (order_domain, order_key)
 );
-INSERT INTO "landed_order_heads" VALUES('source:aggregates','78f568cca43b9444d0384235a9494db5',1,NULL,NULL,NULL);
-INSERT INTO "landed_order_heads" VALUES('source:aggregates','cb651ce85de178ef6705c67504c6632c',2,NULL,NULL,NULL);
+INSERT INTO "landed_order_heads" VALUES('source:aggregates','d36dfdc0ab87430467ff65968444a11d',2,NULL,NULL,NULL);
+INSERT INTO "landed_order_heads" VALUES('source:aggregates','4ab71592a700feda04c8c53b31e24b8e',1,NULL,NULL,NULL);
 CREATE TABLE landed_projection_cursors (
 	name TEXT NOT NULL, 
 	revision BIGINT NOT NULL, 
@@ -228,7 +228,7 @@ CREATE TABLE landed_projection_cursors (
 	checked_at BIGINT NOT NULL, 
 	PRIMARY KEY (name)
 );
-INSERT INTO "landed_projection_cursors" VALUES('balances',3,'{"log":["504f5c98-78b2-4e84-8735-6f03bc8fc7c3",0],"version":1,"after":213,"anchor":[5,"2180eed055635d61bba6e55f6f9a5c0c46a4567b17ba5a928e24823fb00d1bf7127466901c5351baa55d6828da6fb104/1/1@1798553534204"],"handled":{"card.added":"46a4567b-17ba-5a92-8e24-823fb00d1bf7"},"skipped":["3ce797a1-1702-5793-b8be-171285a45008"],"events":3,"events_before":0}',NULL,1798553534778000);
+INSERT INTO "landed_projection_cursors" VALUES('balances',3,'{"log":["cffa6a39-4f6e-4047-adb7-9f1ac07eb221",0],"version":1,"after":213,"anchor":[5,"2180eed055635d61bba6e55f6f9a5c0c46a4567b17ba5a928e24823fb00d1bf7127466901c5351baa55d6828da6fb104/1/1@1798563505682"],"handled":{"card.added":"46a4567b-17ba-5a92-8e24-823fb00d1bf7"},"skipped":["3ce797a1-1702-5793-b8be-171285a45008"],"events":3,"events_before":0}',NULL,1798563505837000);
 CREATE TABLE landed_projection_versions (
 	projection TEXT NOT NULL, 
 	"key" BLOB NOT NULL, 
@@ -315,9 +315,9 @@ CREATE TABLE landed_receipts (
 	CONSTRAINT landed_receipts_identity UNIQUE (identity_digest), 
 	CONSTRAINT landed_receipts_disposition CHECK (disposition IN ('accepted','ignored','quarantined','released','rejected'))
 );
-INSERT INTO "landed_receipts" VALUES('01a2c2250163700a86bd6e521b3aecaa','aggregates',X'960C17C1E5DB48545F4CC7B1FA3CF88F4CCFD4056C0495549BDE92F747448E27','aggregates','a423281c-3045-5b67-abcf-3202312afe25','field','card.added',NULL,'card/gift',1798553534204000,NULL,1798553534819000,'jcs-1',X'021A8886174E1AB0B9219963FB12EE4BE729A03C30C76719BA8561C8983834F8',72,'application/json','log','log:504f5c98-78b2-4e84-8735-6f03bc8fc7c3','verified','log','4','accepted',NULL,'live',NULL,NULL,1798553535195000,0,'{}',X'7B226576656E74223A7B226E616D65223A226164646564222C226964223A2267696674222C2264617461223A7B2263656E7473223A2D3130307D7D2C2276657273696F6E223A327D');
-INSERT INTO "landed_receipts" VALUES('01a2c22501637af79b598c4ece766a6a','aggregates',X'BA2B18FF27AA3170C147FD7139F80704FC6416B3879567F778033EE275DE9CA8','aggregates','16cc4d1b-3ca7-5afd-9b2b-df327b5a956d','field','card.added',NULL,'card/gift',1798553534189000,NULL,1798553534819000,'jcs-1',X'A1D56DFB742AF2AAAFDF648FD894A9500F08099F28A4C3AD01D028C57B6C6AC5',71,'application/json','log','log:504f5c98-78b2-4e84-8735-6f03bc8fc7c3','verified','log','2','accepted',NULL,'live',NULL,NULL,1798553535004000,0,'{}',X'7B226576656E74223A7B226E616D65223A226164646564222C226964223A2267696674222C2264617461223A7B2263656E7473223A3530307D7D2C2276657273696F6E223A317D');
-INSERT INTO "landed_receipts" VALUES('01a2c225016370d48ef5b7ca3ac9a1b5','aggregates',X'1E6655E70B5A697BF16F02F4400A9331C82993061C0EEC2AE6715F03194C7D8F','aggregates','80335b23-3760-5222-8150-f9e75f5dee91','field','card.added',NULL,'card/other',1798553534204000,NULL,1798553534819000,'jcs-1',X'C3F7A4207741CCEE7B9FE5DEA53B98AE167C15957F4D27EED19EFDA9D0AF47B7',72,'application/json','log','log:504f5c98-78b2-4e84-8735-6f03bc8fc7c3','verified','log','5','accepted',NULL,'live',NULL,NULL,1798553535004000,0,'{}',X'7B226576656E74223A7B226E616D65223A226164646564222C226964223A226F74686572222C2264617461223A7B2263656E7473223A3130307D7D2C2276657273696F6E223A317D');
+INSERT INTO "landed_receipts" VALUES('01a2c2bd26bc7819b866fe34cf3c91b8','aggregates',X'1F8902901F493866384654A8B0EA75D70DC43B037D32C4AEFABF1D9D1B7E8227','aggregates','15a816b9-f76a-5be3-a309-63a315e04a28','field','card.added',NULL,'card/gift',1798563505679000,NULL,1798563505852000,'jcs-1',X'4E6DB1079962133E0D952224CEDEEB194141BF10453A09198A7421657E7C2551',71,'application/json','log','log:cffa6a39-4f6e-4047-adb7-9f1ac07eb221','verified','log','2','accepted',NULL,'live',NULL,NULL,1798563505906000,0,'{}',X'7B226576656E74223A7B226E616D65223A226164646564222C226964223A2267696674222C2264617461223A7B2263656E7473223A3530307D7D2C2276657273696F6E223A317D');
+INSERT INTO "landed_receipts" VALUES('01a2c2bd26bc7d90bb513a50b8eb6c42','aggregates',X'A8FEBFB71EB92487A1D0809A8C597EE0E17F735FEE8C6D43C06CA5E0498C08AB','aggregates','1d64aa29-66b1-53fb-b1f4-d1fe0ac4bbdf','field','card.added',NULL,'card/gift',1798563505682000,NULL,1798563505852000,'jcs-1',X'A230973E349C6513C43FA5547CAD54C6D8757D087683DC5C8937E0EAA9A9831A',72,'application/json','log','log:cffa6a39-4f6e-4047-adb7-9f1ac07eb221','verified','log','4','accepted',NULL,'live',NULL,NULL,1798563505969000,0,'{}',X'7B226576656E74223A7B226E616D65223A226164646564222C226964223A2267696674222C2264617461223A7B2263656E7473223A2D3130307D7D2C2276657273696F6E223A327D');
+INSERT INTO "landed_receipts" VALUES('01a2c2bd26bc7831af882bc8bacab8d6','aggregates',X'B8708F2F487EB1464476FA026230DD54E76CA639560CDB73D94BDFA932116506','aggregates','19381e8c-13b9-5d04-a665-2e9dd747474b','field','card.added',NULL,'card/other',1798563505682000,NULL,1798563505852000,'jcs-1',X'1F466461904C5315088E9D34E74AB9EB918809CC3DB8DECA86B179CDFCFEC71B',72,'application/json','log','log:cffa6a39-4f6e-4047-adb7-9f1ac07eb221','verified','log','5','accepted',NULL,'live',NULL,NULL,1798563505906000,0,'{}',X'7B226576656E74223A7B226E616D65223A226164646564222C226964223A226F74686572222C2264617461223A7B2263656E7473223A3130307D7D2C2276657273696F6E223A317D');
 CREATE TABLE landed_reconciliations (
 	reconciliation_id CHAR(32) NOT NULL, 
 	effect_id CHAR(32) NOT NULL, 
@@ -355,12 +355,12 @@ CREATE TABLE landed_stats (
 	duration_us BIGINT NOT NULL, 
 	PRIMARY KEY (period_s, function, start_at, kind, outcome, bucket_ms)
 );
-INSERT INTO "landed_stats" VALUES(0,'aggregates.handle/card.added',0,'handler','succeeded',25,2,39065);
-INSERT INTO "landed_stats" VALUES(0,'aggregates.handle/card.added',0,'handler','succeeded',100,1,28281);
-INSERT INTO "landed_stats" VALUES(60,'',1798553520000000,'handler','succeeded',0,3,67346);
-INSERT INTO "landed_stats" VALUES(60,'aggregates.handle/card.added',1798553520000000,'handler','succeeded',0,3,67346);
-INSERT INTO "landed_stats" VALUES(3600,'',1798552800000000,'handler','succeeded',0,3,67346);
-INSERT INTO "landed_stats" VALUES(3600,'aggregates.handle/card.added',1798552800000000,'handler','succeeded',0,3,67346);
+INSERT INTO "landed_stats" VALUES(0,'aggregates.handle/card.added',0,'handler','succeeded',5,2,8568);
+INSERT INTO "landed_stats" VALUES(0,'aggregates.handle/card.added',0,'handler','succeeded',25,1,7155);
+INSERT INTO "landed_stats" VALUES(60,'',1798563480000000,'handler','succeeded',0,3,15723);
+INSERT INTO "landed_stats" VALUES(60,'aggregates.handle/card.added',1798563480000000,'handler','succeeded',0,3,15723);
+INSERT INTO "landed_stats" VALUES(3600,'',1798560000000000,'handler','succeeded',0,3,15723);
+INSERT INTO "landed_stats" VALUES(3600,'aggregates.handle/card.added',1798560000000000,'handler','succeeded',0,3,15723);
 CREATE TABLE landed_tasks (
 	task_id CHAR(32) NOT NULL, 
 	created_at BIGINT NOT NULL, 
@@ -411,47 +411,47 @@ CREATE TABLE projected (entry text);
 INSERT INTO "projected" VALUES('gift 1: 500');
 INSERT INTO "projected" VALUES('gift 2: -100');
 INSERT INTO "projected" VALUES('other 1: 100');
-CREATE INDEX landed_receipts_subject ON landed_receipts (subject) WHERE subject IS NOT NULL;
+CREATE INDEX landed_receipts_finished ON landed_receipts (finished_at) WHERE finished_at IS NOT NULL;
+CREATE INDEX landed_receipts_unfinished ON landed_receipts (received_at) WHERE finished_at IS NULL;
+CREATE INDEX landed_receipts_type ON landed_receipts (source, type, received_at);
+CREATE INDEX landed_receipts_activity ON landed_receipts (disposition, receipt_id) WHERE disposition IN ('ignored','quarantined','rejected');
 CREATE INDEX landed_receipts_tenant_activity ON landed_receipts (tenant, disposition, receipt_id) WHERE tenant IS NOT NULL AND disposition IN ('ignored','quarantined','rejected');
 CREATE INDEX landed_receipts_event ON landed_receipts (event_id);
-CREATE INDEX landed_receipts_unfinished ON landed_receipts (received_at) WHERE finished_at IS NULL;
-CREATE INDEX landed_receipts_activity ON landed_receipts (disposition, receipt_id) WHERE disposition IN ('ignored','quarantined','rejected');
-CREATE INDEX landed_receipts_finished ON landed_receipts (finished_at) WHERE finished_at IS NOT NULL;
-CREATE INDEX landed_receipts_type ON landed_receipts (source, type, received_at);
+CREATE INDEX landed_receipts_subject ON landed_receipts (subject) WHERE subject IS NOT NULL;
 CREATE TRIGGER landed_receipts_immutable BEFORE UPDATE OF body ON main.landed_receipts FOR EACH ROW WHEN (OLD.disposition IN ('quarantined','rejected') AND ((NEW.body IS NOT OLD.body AND NEW.body IS NOT NULL AND substr(NEW.body, 1, 4) <> x'804c5031'))) BEGIN SELECT RAISE(ABORT, 'landed_receipts: these columns are immutable; a payload may only be erased'); END;
 CREATE INDEX landed_quarantine_open ON landed_quarantine (opened_at) WHERE decision = 'open';
 CREATE TRIGGER landed_quarantine_no_delete BEFORE DELETE ON main.landed_quarantine FOR EACH ROW WHEN (OLD.decision = 'open') BEGIN SELECT RAISE(ABORT, 'landed_quarantine: open rows are never deleted'); END;
 CREATE TRIGGER landed_quarantine_immutable BEFORE UPDATE OF receipt_id, reason, owner, opened_at, detail ON main.landed_quarantine FOR EACH ROW WHEN (NEW.receipt_id IS NOT OLD.receipt_id OR NEW.reason IS NOT OLD.reason OR NEW.owner IS NOT OLD.owner OR NEW.opened_at IS NOT OLD.opened_at OR (NEW.detail IS NOT OLD.detail AND NEW.detail <> '' AND substr(NEW.detail, 1, 4) <> 'LP1~')) BEGIN SELECT RAISE(ABORT, 'landed_quarantine: these columns are immutable; a payload may only be erased'); END;
-CREATE INDEX landed_tasks_activity ON landed_tasks (kind, function, state, task_id);
-CREATE INDEX landed_tasks_tenant_activity ON landed_tasks (tenant, kind, function, state, task_id) WHERE tenant IS NOT NULL AND state IS NOT NULL;
-CREATE INDEX landed_tasks_cause ON landed_tasks (cause_id) WHERE cause_id IS NOT NULL;
-CREATE INDEX landed_tasks_order ON landed_tasks (order_key, order_domain, queue, order_seq) WHERE order_key IS NOT NULL;
-CREATE INDEX landed_tasks_due ON landed_tasks (queue, function, ready_at);
 CREATE INDEX landed_tasks_failing ON landed_tasks (created_at) WHERE state = 'queued' AND last_error IS NOT NULL;
 CREATE INDEX landed_tasks_run_lock ON landed_tasks (run_lock) WHERE run_lock IS NOT NULL;
 CREATE INDEX landed_tasks_tenant_due ON landed_tasks (queue, function, tenant, ready_at) WHERE tenant IS NOT NULL;
+CREATE INDEX landed_tasks_cause ON landed_tasks (cause_id) WHERE cause_id IS NOT NULL;
+CREATE INDEX landed_tasks_activity ON landed_tasks (kind, function, state, task_id);
 CREATE UNIQUE INDEX landed_tasks_key ON landed_tasks (kind, function, "key") WHERE key IS NOT NULL;
-CREATE INDEX landed_effects_confirmed_order ON landed_effects (order_domain, order_key, version) WHERE order_domain IS NOT NULL AND state IN ('confirmed');
-CREATE INDEX landed_effects_retry ON landed_effects (created_at) WHERE state = 'retry';
-CREATE INDEX landed_effects_unknown_ids ON landed_effects (effect_id) WHERE state IN ('unknown','accepted');
-CREATE INDEX landed_effects_pinned_key ON landed_effects (pinned_key) WHERE pinned_key IS NOT NULL;
+CREATE INDEX landed_tasks_due ON landed_tasks (queue, function, ready_at);
+CREATE INDEX landed_tasks_tenant_activity ON landed_tasks (tenant, kind, function, state, task_id) WHERE tenant IS NOT NULL AND state IS NOT NULL;
+CREATE INDEX landed_tasks_order ON landed_tasks (order_key, order_domain, queue, order_seq) WHERE order_key IS NOT NULL;
 CREATE INDEX landed_effects_finished ON landed_effects (finished_at) WHERE finished_at IS NOT NULL;
-CREATE UNIQUE INDEX landed_effects_version ON landed_effects (order_domain, order_key, version) WHERE order_policy IS NOT NULL;
+CREATE INDEX landed_effects_unknown ON landed_effects (api, key_known_since) WHERE state IN ('unknown','accepted');
+CREATE INDEX landed_effects_open_order ON landed_effects (order_domain, order_key, version) WHERE state NOT IN ('confirmed','rejected','fenced','cancelled');
+CREATE INDEX landed_effects_retry ON landed_effects (created_at) WHERE state = 'retry';
+CREATE INDEX landed_effects_pinned_key ON landed_effects (pinned_key) WHERE pinned_key IS NOT NULL;
+CREATE INDEX landed_effects_confirmed_order ON landed_effects (order_domain, order_key, version) WHERE order_domain IS NOT NULL AND state IN ('confirmed');
+CREATE INDEX landed_effects_unknown_ids ON landed_effects (effect_id) WHERE state IN ('unknown','accepted');
+CREATE INDEX landed_effects_sending ON landed_effects (send_deadline) WHERE state = 'sending';
 CREATE INDEX landed_effects_business_key ON landed_effects (effect_key);
 CREATE INDEX landed_effects_deadline ON landed_effects (not_after) WHERE not_after IS NOT NULL AND state IN ('pending','retry','parked');
 CREATE INDEX landed_effects_activity ON landed_effects (function, state, finished_at, effect_id);
-CREATE INDEX landed_effects_sending ON landed_effects (send_deadline) WHERE state = 'sending';
+CREATE UNIQUE INDEX landed_effects_version ON landed_effects (order_domain, order_key, version) WHERE order_policy IS NOT NULL;
 CREATE INDEX landed_effects_tenant_activity ON landed_effects (tenant, function, state, finished_at, effect_id) WHERE tenant IS NOT NULL;
-CREATE INDEX landed_effects_unknown ON landed_effects (api, key_known_since) WHERE state IN ('unknown','accepted');
-CREATE INDEX landed_effects_open_order ON landed_effects (order_domain, order_key, version) WHERE state NOT IN ('confirmed','rejected','fenced','cancelled');
 CREATE TRIGGER landed_effects_immutable BEFORE UPDATE OF effect_id, api, function, payload_form, fingerprint, idempotency_key, tenant, created_at, payload, effect_key ON main.landed_effects FOR EACH ROW WHEN (NEW.effect_id IS NOT OLD.effect_id OR NEW.api IS NOT OLD.api OR NEW.function IS NOT OLD.function OR NEW.payload_form IS NOT OLD.payload_form OR NEW.fingerprint IS NOT OLD.fingerprint OR NEW.idempotency_key IS NOT OLD.idempotency_key OR NEW.tenant IS NOT OLD.tenant OR NEW.created_at IS NOT OLD.created_at OR (NEW.payload IS NOT OLD.payload AND NEW.payload IS NOT NULL AND substr(NEW.payload, 1, 4) <> x'804c5031') OR (NEW.effect_key IS NOT OLD.effect_key AND NEW.effect_key IS NOT NULL)) BEGIN SELECT RAISE(ABORT, 'landed_effects: these columns are immutable; a payload may only be erased'); END;
 CREATE INDEX landed_effect_causes_cause ON landed_effect_causes (cause_kind, cause_id);
 CREATE INDEX landed_reconciliations_effect ON landed_reconciliations (effect_id, checked_at);
+CREATE INDEX landed_incidents_oldest ON landed_incidents (opened_at) WHERE state <> 'closed';
 CREATE UNIQUE INDEX landed_incidents_open ON landed_incidents (subject_id, kind) WHERE state <> 'closed';
 CREATE INDEX landed_incidents_closed ON landed_incidents (closed_at, incident_id) WHERE state = 'closed';
 CREATE INDEX landed_incidents_causes ON landed_incidents (cause, opened_at, state, decision_id) WHERE state <> 'closed';
 CREATE INDEX landed_incidents_subject ON landed_incidents (subject_id);
-CREATE INDEX landed_incidents_oldest ON landed_incidents (opened_at) WHERE state <> 'closed';
 CREATE INDEX landed_alerts_oldest ON landed_alerts (last_at);
 CREATE INDEX landed_audit_log_newest ON landed_audit_log (at);
 CREATE INDEX landed_audit_log_subject ON landed_audit_log (subject, at);
@@ -459,8 +459,8 @@ CREATE TRIGGER landed_audit_log_no_delete BEFORE DELETE ON main.landed_audit_log
 CREATE TRIGGER landed_audit_log_immutable BEFORE UPDATE OF action_id, actor, action, subject, at, reason, before, after ON main.landed_audit_log FOR EACH ROW WHEN (NEW.action_id IS NOT OLD.action_id OR NEW.actor IS NOT OLD.actor OR NEW.action IS NOT OLD.action OR NEW.subject IS NOT OLD.subject OR NEW.at IS NOT OLD.at OR (NEW.reason IS NOT OLD.reason AND NEW.reason <> '') OR (NEW.before IS NOT OLD.before AND NEW.before <> '') OR (NEW.after IS NOT OLD.after AND NEW.after <> '')) BEGIN SELECT RAISE(ABORT, 'landed_audit_log: these columns are immutable; a payload may only be erased'); END;
 CREATE TRIGGER landed_markers_no_delete BEFORE DELETE ON main.landed_markers FOR EACH ROW  BEGIN SELECT RAISE(ABORT, 'landed_markers: rows are never deleted'); END;
 CREATE INDEX landed_stats_oldest ON landed_stats (period_s, start_at);
-CREATE INDEX landed_finished_tasks_oldest ON landed_finished_tasks (finished_at) WHERE state IN ('done','cancelled');
-CREATE INDEX landed_finished_tasks_tenant_activity ON landed_finished_tasks (tenant, kind, function, state, finished_at, task_id) WHERE tenant IS NOT NULL;
-CREATE INDEX landed_finished_tasks_cause ON landed_finished_tasks (cause_id) WHERE cause_id IS NOT NULL;
 CREATE INDEX landed_finished_tasks_activity ON landed_finished_tasks (kind, function, state, finished_at, task_id);
+CREATE INDEX landed_finished_tasks_cause ON landed_finished_tasks (cause_id) WHERE cause_id IS NOT NULL;
+CREATE INDEX landed_finished_tasks_tenant_activity ON landed_finished_tasks (tenant, kind, function, state, finished_at, task_id) WHERE tenant IS NOT NULL;
+CREATE INDEX landed_finished_tasks_oldest ON landed_finished_tasks (finished_at) WHERE state IN ('done','cancelled');
 COMMIT;
