@@ -166,7 +166,7 @@ def run_tests(name: str, arguments: list[str]) -> bool:
         "pytest",
         "-q",
         "-m",
-        "not long and not slow",
+        "(not long and not slow) or all_versions",
     ]
     command += ["-p", "no:cacheprovider", *(f"-W{text}" for text in THIRD_PARTY_WARNINGS)]
     # Concurrent runs of pytest would delete each other's temporary directories.

@@ -528,6 +528,7 @@ async def test_in_the_test_harness_waiting_for_a_projection_applies_its_pending_
     assert release.balances() == {}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("app_db", "framework"), [("postgres", "django"), ("sqlite", "flask")], indirect=["app_db"]
 )

@@ -51,6 +51,7 @@ def test_concurrently_starting_processes_become_ready_without_errors(empty_url):
     start_concurrently(empty_url)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("level", ["repeatable read", "serializable"])
 def test_processes_start_concurrently_at_any_isolation_level(empty_postgres, level):
     engine = open_engine(empty_postgres)

@@ -12,7 +12,10 @@ from tests.support.sqlite import wal_url
 HERE = Path(__file__).parent
 
 
-@pytest.mark.parametrize("database", [pytest.param("sqlite", marks=pytest.mark.slow), "postgres"])
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "database", ["sqlite", pytest.param("postgres", marks=pytest.mark.all_versions)]
+)
 def test_django_views_give_the_same_responses_as_other_frameworks(database, request, tmp_path):
     url = wal_url(tmp_path / "shop.db")
     if database == "postgres":

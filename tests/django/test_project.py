@@ -26,7 +26,12 @@ PSYCOPG2 = f"{BASICS} or deadlock or 503"
         pytest.param(
             "sqlite", ["cases_committed.py", "-k", SQLITE], id="sqlite", marks=pytest.mark.slow
         ),
-        pytest.param("psycopg", ["cases_committed.py", "-k", PSYCOPG], id="postgres"),
+        pytest.param(
+            "psycopg",
+            ["cases_committed.py", "-k", PSYCOPG],
+            id="postgres",
+            marks=[pytest.mark.slow, pytest.mark.all_versions],
+        ),
         pytest.param(
             "psycopg2",
             ["cases_committed.py", "-k", PSYCOPG2],

@@ -28,6 +28,7 @@ EXPECTED_OUTPUT = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", sorted(EXPECTED_OUTPUT))
 def test_each_example_script_runs_and_prints_its_expected_output(name: str, tmp_path: Path) -> None:
     (script,) = EXAMPLES.glob(f"*/{name}")

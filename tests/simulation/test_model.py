@@ -39,9 +39,9 @@ def check(database: str, start: int, seeds: int) -> None:
 @pytest.mark.parametrize(
     ("database", "start", "seeds"),
     [
-        ("sqlite", 0, 10),
+        ("sqlite", 0, 4),
         ("postgres", 24, 2),
-        pytest.param("sqlite", 10, 8, marks=pytest.mark.slow),
+        pytest.param("sqlite", 4, 14, marks=pytest.mark.slow),
         pytest.param("postgres", 26, 2, marks=pytest.mark.slow),
     ],
 )

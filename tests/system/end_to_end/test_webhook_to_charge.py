@@ -86,6 +86,7 @@ async def test_a_webhook_causes_exactly_one_charge_after_a_crash_at_each_main_pr
     await crash_and_recover(CRASHES[when], app_db, bank, bus)
 
 
+@pytest.mark.slow
 @SQLITE_FIRST
 @pytest.mark.parametrize(
     "point",

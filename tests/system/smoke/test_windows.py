@@ -29,6 +29,7 @@ def run_as_on_windows(script, *arguments, cwd, **environ):
     return ran
 
 
+@pytest.mark.slow
 def test_webhooks_jobs_effects_outbox_and_cli_run_on_sqlite_under_simulated_windows(tmp_path):
     ran = run_as_on_windows(HERE / "core.py", cwd=tmp_path)
     assert ran.returncode == 0, ran.stderr
