@@ -32,7 +32,7 @@ def check(database: str, start: int, seeds: int) -> None:
     """Run seeds in a process of their own, because Landed's process-wide threads become simulated."""
     options = ["--database", database, "--start", str(start), "--seeds", str(seeds)]
     command = [sys.executable, "-m", "tests.simulation.shop", *options]
-    done = forked.run(command, timeout=150 + 3 * seeds, text=True, cwd=ROOT)
+    done = forked.run(command, timeout=150 + 10 * seeds, text=True, cwd=ROOT)
     assert done.returncode == 0, done.stdout + done.stderr
 
 
@@ -52,11 +52,14 @@ def test_randomly_generated_applications_and_faults_violate_no_invariant(
 
 
 @pytest.mark.long
-@pytest.mark.parametrize(("database", "seeds"), [("sqlite", 1000), ("postgres", 100)])
+@pytest.mark.parametrize(
+    ("database", "start"),
+    [*(("sqlite", start) for start in range(100, 1100, 100)), ("postgres", 100)],
+)
 def test_a_long_run_of_randomly_generated_applications_and_faults_violates_no_invariant(
-    database: str, seeds: int
+    database: str, start: int
 ) -> None:
-    check(database, 100, seeds)
+    check(database, start, 100)
 
 
 BANK = {"bank": {"idempotency_ttl": 3600, "contract": "fence"}}

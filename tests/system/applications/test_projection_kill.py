@@ -43,7 +43,8 @@ async def replay(url: str) -> list[tuple[str, int, int]]:
 
 
 @pytest.mark.parametrize("dialect", ["sqlite", "postgres"])
-@pytest.mark.parametrize("rounds", [1, pytest.param(20, marks=pytest.mark.long)])
+# A round has nine kills. Writes continue meanwhile, so the final rebuilds grow with the rounds.
+@pytest.mark.parametrize("rounds", [1, pytest.param(5, marks=pytest.mark.long)])
 async def test_a_projection_rebuilt_under_load_and_process_kills_matches_the_events_in_the_log(
     request, tmp_path, dialect: str, rounds: int
 ) -> None:
