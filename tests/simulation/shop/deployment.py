@@ -54,6 +54,7 @@ class Deployment:
     Attributes:
         live: The running processes, newest release first.
         processes: Every process that has started.
+        skips_ended_s: The time at which each ``skip`` ended.
     """
 
     def __init__(self, machine: Machine, database: Database, history: History) -> None:
@@ -61,6 +62,7 @@ class Deployment:
         self.world = World(machine, history)
         self.live: list[Process] = []
         self.processes: list[Process] = []
+        self.skips_ended_s: list[float] = []
 
     @property
     def app(self) -> App:
@@ -203,6 +205,7 @@ class Deployment:
     async def skip(self, seconds: float) -> None:
         await self.drain()
         self.machine.skip(seconds)
+        self.skips_ended_s.append(self.machine.now_s())
         await self.flow(0.5)
 
     async def run_command(

@@ -368,6 +368,7 @@ class Oracle:
         calls = [fact for fact in self._find("called") if fact.work.kind == "outbox"]
         # A call without a fault lasts TRANSIT_S, so calls that are closer than that overlap.
         calls = [fact for fact in (*calls, *self._find("sent")) if not fact.fault]
+        calls = [call for call in calls if not self._is_resend_after_skip(call)]
         requests = [*self._find("sent"), *self._find("looked_up")]
         for option, facts, window_s in (
             ("concurrency", calls, TRANSIT_S),
@@ -378,6 +379,16 @@ class Oracle:
                 times = [f.at_s for f in facts if name in (f.work.function, apis[f.work.function])]
                 if (count := most_within(times, window_s - 0.001)) > most:
                     yield f"{name} had {count} calls within {window_s} s, with {option}={most}"
+
+    def _is_resend_after_skip(self, call: Fact) -> bool:
+        """Return whether a resend may have been waiting for its slot when time was skipped.
+
+        To the worker, a skip is a freeze that outlasts its leases, so it loses its share of a limit.
+        """
+        attempts = [one for one in self._find("called", call.work) if one.number < call.number]
+        is_resend = call.verb == "sent" and len(attempts) > 1
+        ends_s = self._deployment.skips_ended_s
+        return is_resend and any(0 <= call.at_s - end_s < _IN_FLIGHT_S for end_s in ends_s)
 
     def _was_frozen(self, call: Fact) -> bool:
         return any(f.fault == "freeze" and 0 < call.at_s - f.at_s < 46 for f in self._find("sent"))
