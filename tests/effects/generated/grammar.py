@@ -80,6 +80,14 @@ RULE_CASES = (
     Case(name="case_held", client="api", faults=("400",)),
     Case(name="case_held_preset", client="api.stripe", deduplicates=True, faults=("400",)),
     Case(name="case_expected", client="via requests", expects_400=True, faults=("400",)),
+    Case(name="case_held_mail", client="smtplib", declares_errors=True, faults=("400",)),
+    Case(
+        name="case_expected_mail",
+        client="smtplib",
+        declares_errors=True,
+        errors="refuse",
+        faults=("400",),
+    ),
     Case(
         name="case_given_up",
         client="api",

@@ -220,7 +220,7 @@ def _refine_rejection(outcome: RejectedByApi, attempt: ObservedAttempt) -> Attem
         return NotExecuted(code=outcome.code)
     claim = attempt.claim
     if isinstance(claim, RejectedByApi):
-        return outcome._replace(result=claim.result)
+        return outcome._replace(result=claim.result, is_expected=True)
     if isinstance(claim, NotExecuted):
         return claim
     return outcome._replace(is_expected=attempt.expects_rejection(outcome.code))
