@@ -507,7 +507,9 @@ class Oracle:
         for work in self._history.works("rejected"):
             expectations = {fact.is_expected for fact in self._find("rejected", work)}
             if expectations == {True} and not self._find("tombstoned", work):
-                if any("accept" in fact.actions for fact in self._find("shown", work)):
+                # While an operator's retry runs, the page shows its progress instead of the actions.
+                waiting = [fact for fact in self._find("shown", work) if not fact.is_in_progress]
+                if any("accept" in fact.actions for fact in waiting):
                     yield f"{work} waits for an operator, although its rejection is expected"
             elif expectations == {False}:
                 done = work.of(work.function.replace("e", "d"))
