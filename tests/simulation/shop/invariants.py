@@ -154,7 +154,8 @@ class Oracle:
                 runs, allowed = self._find(verb, work), 1
                 if work.kind == "handler":
                     allowed += sum(f.kind in ("replay", "event") for f in self._find("replayed"))
-                    allowed += len(self._find("duplicated", work.of("event")))
+                    # A conflict that an operator has accepted is an event too, and is replayed.
+                    allowed *= 1 + len(self._find("duplicated", work.of("event")))
                     runs = self._runs_by_notice(work)[-1]
                 elif work.kind == "done":  # an operator can repeat a rejected effect
                     allowed += len(self._find("retried", _effect_of(work))) * bool(
