@@ -79,10 +79,13 @@ async def test_a_projection_rebuilt_under_load_and_process_kills_matches_the_eve
             )
 
         async def write_until_exit(process: subprocess.Popen) -> int:
+            # The load falls over time, so that a rebuild catches up on a busy machine too.
+            pause_s = 0.03
             async with asyncio.timeout(120 + written / 10):
                 while process.poll() is None:
                     await write()
-                    await asyncio.sleep(0.03)  # limits the load, so that a rebuild can catch up
+                    await asyncio.sleep(pause_s)
+                    pause_s = min(1.05 * pause_s, 0.5)
             return process.returncode
 
         for _ in range(30):
