@@ -99,9 +99,7 @@ def expect_state(provider: Provider, *, has_kills: bool) -> str | None:
             return None
         if "400" in history or "error in 200" in history:
             return None  # after a lost response, these prove nothing
-        # A kill or a short timeout can lose the first 402, which the provider then replays.
-        is_402_replayed = has_kills and provider.calls > 1 and "402" in history
-        if not case.is_recorded and ("402" in history[1:] or is_402_replayed):
+        if not case.is_recorded and "402" in history[1:]:
             return None  # nor does fail_on, which has no status
         return "confirmed" if provider.executed else "rejected"
     # A kill or a short timeout can interrupt any attempt, and leaves it unknown.
