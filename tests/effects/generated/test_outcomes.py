@@ -99,7 +99,9 @@ def expect_state(provider: Provider, *, has_kills: bool) -> str | None:
             return None
         if "400" in history or "error in 200" in history:
             return None  # after a lost response, these prove nothing
-        if not case.is_recorded and "402" in history[1:]:
+        # A kill can abandon the first attempt before the provider has seen anything of it.
+        possible_repeats = history if has_kills else history[1:]
+        if not case.is_recorded and "402" in possible_repeats:
             return None  # nor does fail_on, which has no status
         return "confirmed" if provider.executed else "rejected"
     # A kill or a short timeout can interrupt any attempt, and leaves it unknown.
