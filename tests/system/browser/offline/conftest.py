@@ -100,7 +100,7 @@ def device(browser: Browser, shop: Shop, devices: list[Device]) -> Iterator[Call
     yield make
     assert [one.errors for one in lent + own] == [[] for _ in lent + own]
     for one in own:
-        one.context.close()
+        one.close()
     for one in lent:
         one.clean()
         devices.append(one)

@@ -176,6 +176,12 @@ class Device:
         session.send("Storage.clearDataForOrigin", everything)
         session.detach()
 
+    def close(self) -> None:
+        # In Firefox, a closed context's routes keep intercepting for the whole browser. Playwright
+        # then approves every CORS preflight, also in other tests.
+        self.context.unroute_all(behavior="ignoreErrors")
+        self.context.close()
+
     def _page(self) -> Page:
         unused = (page for page in self.context.pages if page.url == "about:blank")
         return next(unused, None) or self.context.new_page()

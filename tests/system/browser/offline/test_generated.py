@@ -142,7 +142,7 @@ def live(
             Life(seed, Tab(device), log_url, counts).run(STEPS)
             assert device.errors == []
         finally:
-            device.context.close()
+            device.close()
     return counts
 
 
