@@ -174,3 +174,40 @@ def test_clearing_the_queue_fails_with_unsent_events_and_otherwise_deletes_its_d
     tab.is_sent()
     tab.page.evaluate("queue.clear()")
     assert tab.page.evaluate("indexedDB.databases()") == []
+
+
+def test_a_cleared_queue_stores_nothing_when_a_response_or_a_status_arrives_later(device, name):
+    """Guards against a request in flight that creates the user's database again after a logout."""
+    stored = (
+        device()
+        .blank()
+        .evaluate(
+            """async (name) => {
+          const { openQueue } = await import("/landed/offline/queue.js");
+          const responded = Promise.withResolvers();
+          const cleared = Promise.withResolvers();
+          const queue = await openQueue({
+            user: "ann",
+            fetch: async (...request) => {
+              const response = await fetch(...request);
+              responded.resolve();
+              await cleared.promise;
+              return response;
+            },
+          });
+          await queue.save(name, "added", { what: "milk" });
+          await responded.promise;
+          const clearing = queue.clear({ force: true });
+          const status = queue.status().catch(() => null);
+          await Promise.all([clearing, status]);
+          const { held: [leadership] } = await navigator.locks.query();
+          cleared.resolve();
+          await navigator.locks.request(leadership.name, () => null); // the sender has ended
+          const error = await queue.save(name, "added", { what: "eggs" }).then(() => "saved", String);
+          return { databases: await indexedDB.databases(), keys: Object.keys(localStorage), error };
+        }""",
+            name,
+        )
+    )
+    assert "was cleared" in stored.pop("error")
+    assert stored == {"databases": [], "keys": []}

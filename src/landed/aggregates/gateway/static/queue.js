@@ -191,7 +191,6 @@ class Queue {
   /** Returns the queue's status. @returns {Promise<Status>} */
   async status() {
     const found = await this.#store.status();
-    localStorage.setItem(this.#title, String(found.waiting));
     return { ...found, ...this.#state, elsewhere: this.#findOtherQueues(), isPersistent: await navigator.storage.persisted() };
   }
 
@@ -239,12 +238,11 @@ class Queue {
     return this.#store.close();
   }
 
-  /** Deletes this user's data from the device, for example on logout. Throws if events are pending, unless `force` is set. */
+  /** Closes the queue and deletes this user's data from the device, for example on logout. Throws if events are pending, unless `force` is set. */
   async clear({ force = false } = {}) {
     const { waiting } = await this.#store.status();
     if (waiting > 0 && !force) throw new Error(`${waiting} events were not sent yet. Pass { force: true } to delete them.`);
     await this.close();
-    localStorage.removeItem(this.#title);
     await this.#store.clear();
   }
 

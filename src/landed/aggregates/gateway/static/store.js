@@ -125,6 +125,8 @@ export class Store {
   #earlierUrls = [];
   /** @type {Promise<IDBDatabase> | null} */
   #opened = null;
+  /** Set by `clear`. A late response or status would otherwise store the user's data again. */
+  #isCleared = false;
   /** Per name: a cursor that the full storage could not take, and the stored one that it replaces. @type {Map<string, {stored: string, cursor: string}>} */
   #unstored = new Map();
 
@@ -150,6 +152,7 @@ export class Store {
   }
 
   #open() {
+    if (this.#isCleared) throw new NotSavedError("The queue was cleared. Call openQueue to start a new one.");
     return (this.#opened ??= new Promise((resolve, reject) => {
       const request = indexedDB.open(this.#title, FORMAT);
       request.onupgradeneeded = () => {
@@ -381,11 +384,11 @@ export class Store {
   }
 
   /**
-   * Returns the pending, rejected, deferred and lost events.
+   * Returns the pending, rejected, deferred and lost events, and copies the number of pending ones to localStorage.
    * @returns {Promise<{waiting: number, sinceMs: number | null, rejected: Held[], deferred: Held[], lost: number}>}
    */
-  status() {
-    return this.#run("readonly", async ({ device, queue, names }) => {
+  async status() {
+    const status = await this.#run("readonly", async ({ device, queue, names }) => {
       let waiting = 0;
       let sinceMs = null;
       /** @type {{rejected: Held[], deferred: Held[]}} */
@@ -403,6 +406,8 @@ export class Store {
       }
       return { waiting, sinceMs, ...held, lost: /** @type {number} */ (await done(device.get("lost"))) };
     });
+    if (!this.#isCleared) localStorage.setItem(this.#title, String(status.waiting));
+    return status;
   }
 
   /** Resets the count of lost events. */
@@ -410,8 +415,10 @@ export class Store {
     return this.#run("readwrite", async ({ device }) => void device.put(0, "lost"));
   }
 
-  /** Deletes the database, including the device id. */
+  /** Deletes the database, including the device id, and the count in localStorage. This store cannot be used afterwards. */
   async clear() {
+    this.#isCleared = true;
+    localStorage.removeItem(this.#title);
     await this.close();
     await done(indexedDB.deleteDatabase(this.#title));
   }

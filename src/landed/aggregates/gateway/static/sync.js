@@ -56,7 +56,8 @@ export class Sync {
       try {
         await this.#send(leadership);
       } catch (error) {
-        if (!leadership.aborted) this.#callbacks.lastError(`${/** @type {Error} */ (error).name}: ${/** @type {Error} */ (error).message}`);
+        if (leadership.aborted) return;
+        this.#callbacks.lastError(`${/** @type {Error} */ (error).name}: ${/** @type {Error} */ (error).message}`);
         await new Promise((resolve) => setTimeout(resolve, 2_000));
       }
     }
