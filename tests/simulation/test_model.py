@@ -1,5 +1,6 @@
 """The model test. For more seeds: python -m tests.simulation.shop --help"""
 
+import itertools
 import sys
 from pathlib import Path
 
@@ -75,6 +76,19 @@ FOUND = {
     "an effect that was given up is enqueued again": Scenario(
         App((Function("e1", api="post"), Function("d1")), {"post": {}}),
         (Fail("post", "lose"), Enqueue("e1"), Operate(choice=1), Enqueue("e1")),
+    ),
+    "the oldest of two held rejections is retried after a restore": Scenario(
+        App((Function("h3"), Function("e1", api="post")), {"bank": {}, "post": {}}),
+        (
+            Deliver(107, 3),
+            Fail("post", "missing", 2),
+            Enqueue("e1", count=2),
+            Operate(choice=1),
+            BackUp(),
+            Restore(),
+            Operate(),
+        ),
+        seed=1942,
     ),
     "a done function is discarded": Scenario(
         App(
@@ -160,6 +174,23 @@ def test_saved_failing_scenarios_from_random_testing_no_longer_violate_an_invari
 ) -> None:
     with open_database("sqlite") as database:
         assert run(FOUND[name], database).violations == []
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("is_restored", [False, True], ids=["live", "restored"])
+@pytest.mark.parametrize("fault", ["lose", "reject", "missing"])
+def test_every_action_on_held_rejections_works_after_the_retry_of_the_oldest_has_failed(
+    fault: str, is_restored: bool
+) -> None:
+    """Random scenarios rarely have several actions on one incident."""
+    app = App((Function("e1", api="post", lookup="plain"),), {"post": {}})
+    held = Fail("post", "missing", 2), Fail("post", fault), Enqueue("e1", count=2)
+    restore = (BackUp(), Restore()) if is_restored else ()
+    for second, third in itertools.product(range(3), range(2)):
+        actions = Operate(), Operate(choice=second), Operate(choice=third)
+        scenario = Scenario(app, (*held, *restore, *actions))
+        with open_database("sqlite") as database:
+            assert run(scenario, database).violations == [], scenario
 
 
 def test_the_oracle_detects_a_call_that_joins_a_discarded_job() -> None:

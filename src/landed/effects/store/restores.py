@@ -213,8 +213,9 @@ def _schedule(db: AppConnection, effect: EffectView, *, is_manual: bool, cause: 
         queue=records.reconcile_queue(effect.api),
         delay_us=None if is_manual else 0,
     )
+    note = "unknown after a restore"
     if effect.state is EffectState.PARKED:  # its incident says that nothing was executed
-        incidents.close_subject(db, subject_id=effect.effect_id, note="unknown after a restore")
+        incidents.close_subject(db, subject_id=effect.effect_id, note=note)
     if is_manual:
         incident = incidents.NewIncident(
             kind=UNKNOWN_OUTCOME,
@@ -225,3 +226,5 @@ def _schedule(db: AppConnection, effect: EffectView, *, is_manual: bool, cause: 
             cause=cause,
         )
         incidents.open_incident(db, incident)
+        # The retry of a rejected effect has taken over that effect's incident.
+        incidents.close_subjects(db, [effect.effect_id], note=note, except_kind=UNKNOWN_OUTCOME)

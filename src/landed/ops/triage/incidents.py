@@ -662,7 +662,8 @@ class IncidentList:
             sample = samples[row.cause]
             subject = subjects.describe(sample)
             size = sizes[row.cause]
-            if size > 1 and sample["subject_kind"] == EFFECT and not _may_be_sent(subject):
+            is_typical = sample["state"] == "open" and _may_be_sent(subject)
+            if size > 1 and sample["subject_kind"] == EFFECT and not is_typical:
                 subject = self._representative(row.cause) or subject
             formatted = format_incident(row.cause, row.since, size, subject, now_us=self.now_us)
             formatted["retries_itself"] = sample["kind"] in SELF_RETRYING
@@ -756,7 +757,7 @@ def _progress(last: Decision | None, *, running: int, decided: int, size: int) -
     if last is None:
         return {"progress": {"done": 0, "of": size, "failed": 0}} if running == size else {}
     failed = decided - running
-    if last.action == "retry-first":
+    if last.action == "retry-first" and running < size:  # the others keep their buttons
         text = "Retrying the oldest one." if running else "The oldest one succeeded."
         return {"note": _FAILED_AGAIN if failed else {"text": text, "tone": "good"}}
     if running:
