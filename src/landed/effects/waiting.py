@@ -50,8 +50,8 @@ async def wait_for_effect(
     ``identity`` is its API, name, key and tenant. With ``includes_done``, the effect has finished
     only when its ``done`` functions have finished too.
 
-    Without ``timeout_s``, a blocked thread does not wait for an effect that is queued or between
-    attempts for long. During a provider's outage, such waits would take all of a server's threads.
+    Without ``timeout_s``, a blocked thread returns early if the effect is queued or between attempts.
+    During a provider's outage, full waits would take all of a server's threads.
     """
     frees_thread = timeout_s is None and blocking.is_blocking()
     age_s = 0.0

@@ -305,12 +305,13 @@ class FailureRecorder:
     async def _retry(self, task: LoadedTask, failure: TaskFailure) -> str:
         attempts = task.row.attempts
         settings = self._settings
-        needs_incident = attempts + 1 >= self._attempts_max(task)
+        attempts_left = self._attempts_max(task) - (attempts + 1)  # the row does not count this one
+        needs_incident = attempts_left <= 0
         if needs_incident and task.handler.limits.retries is not None:
             return await self._park(task, _POISON, failure)
         delay_us = task.handler.limits.retry_delay_us(attempts, self._rng)
         has_default_retries = delay_us is None and task.handler.limits.retries is None
-        precedes_incident = has_default_retries and attempts + 2 == self._attempts_max(task)
+        precedes_incident = has_default_retries and attempts_left == 1
         if delay_us is None:
             delay_us = self._backoff_us(attempts)
         if needs_incident:  # even with backoff=0
