@@ -115,6 +115,20 @@ SLOW_FOLDERS = (
 
 An expensive test in another folder is marked ``slow`` in its file.
 """
+SLOW_ON_POSTGRES = (
+    "tests/aggregates/test_projections.py",
+    "tests/dashboard/test_activity.py",
+    "tests/effects/generated/",
+    "tests/inbox/test_default_order.py",
+    "tests/inbox/test_sources.py",
+    "tests/ops/test_replays.py",
+    "tests/simulation/test_model.py",
+    "tests/system/end_to_end/",
+    "tests/worker/test_batches.py",
+    "tests/worker/test_job_identity.py",
+    "tests/worker/test_long_tasks.py",
+)
+"""``make test`` runs these on SQLite only, and ``make test-slow`` on PostgreSQL."""
 
 
 @pytest.hookimpl(tryfirst=True)
@@ -126,6 +140,8 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
         _, _, parameters = item.name.partition("[")
         if "postgres_cluster" in getattr(item, "fixturenames", ()) or "postgres" in parameters:
             item.add_marker("postgres")
+            if item.nodeid.startswith(SLOW_ON_POSTGRES):
+                item.add_marker("slow")
 
 
 def pytest_collection_finish() -> None:
