@@ -46,6 +46,8 @@ _ENCRYPTION_KEY: Final = base64.b64encode(b"k" * 32).decode()
 _WORKING_S: Final = 0.5
 """How long a job with ``atomic=False`` takes between its commits."""
 _INSERT: Final = text("INSERT INTO journal VALUES (:fact)")
+_TOUCH: Final = text("UPDATE journal SET fact = fact WHERE fact = :fact")
+"""Its row count tells whether a transaction sees a fact. The simulated async driver returns no rows."""
 
 Calls = Generator[Any, Any, Any]
 tenant_var: Final[ContextVar[str | None]] = ContextVar("tenant", default=None)
@@ -282,6 +284,9 @@ class Shop:
             return self.tasks[work.function].options(**given).later(db, **arguments_of(work))
 
         earlier = self._history.first("enqueued", work)
+        for fact in self._history.proposed("enqueued", work):  # as by an earlier item of this batch
+            if earlier is None and (yield db.execute(_TOUCH, {"fact": fact.number})).rowcount:
+                earlier = fact
         is_other_event = self._history.find("duplicated", work.of("event"))
         if earlier is None or (earlier.cause == cause and not is_other_event):
             return (yield later(**options))

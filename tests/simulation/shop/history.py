@@ -101,6 +101,10 @@ class History:
         self._uncommitted[fact.number] = fact
         return fact.number
 
+    def proposed(self, verb: str, work: Work) -> list[Fact]:
+        """Return the proposed facts whose transaction is still open, or was rolled back."""
+        return [f for f in self._uncommitted.values() if (f.verb, f.work) == (verb, work)]
+
     def refresh(self) -> None:
         """Add the proposed facts that have been committed."""
         if self._uncommitted:
