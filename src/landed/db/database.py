@@ -175,7 +175,10 @@ class Database:
         return self._with_access(self._allowance, priority)
 
     def in_background(self) -> Self:
-        """Return a copy for work that may be slow, which always leaves a connection to other work."""
+        """Return a copy for work that may be slow, which always leaves a connection to other work.
+
+        Its reads run in a transaction, so that PostgreSQL does not compile them and can time them out.
+        """
         return self.with_priority(Priority.BACKGROUND)
 
     def _with_access(self, allowance: Allowance | None, priority: Priority) -> Self:
@@ -317,7 +320,10 @@ class Database:
         # wait would leave a waiting session on the server.
         server = self.server
         is_calm = time.monotonic() - max(server.failed_at_s, server.blocked_at_s) > server.idle_s
-        is_autocommit = (is_reading or not is_atomic) and is_calm
+        # A read that may be slow always needs those timeouts, and `jit=off`. At SERIALIZABLE, it would
+        # conflict with the application's transactions.
+        is_slow_read = is_reading and self._priority is Priority.BACKGROUND
+        is_autocommit = (is_reading or not is_atomic) and is_calm and not is_slow_read
         spares_readers = self._is_worker and not self.is_postgres and not is_configured
         started_s = time.monotonic()
         for attempt in range(1, TRIES_MAX + 1):
@@ -333,7 +339,7 @@ class Database:
                         if self.is_postgres and is_autocommit and not needs_transaction:
                             is_committing = not is_reading
                             return _autocommit(work, context.on(conn))
-                        if self.is_postgres and is_read_committed:
+                        if self.is_postgres and (is_read_committed or is_slow_read):
                             _lower_isolation(conn)
                         if self.is_postgres and not is_configured:
                             conn.exec_driver_sql(self._build_settings(lock_wait_s, by_key=by_key))
@@ -443,7 +449,8 @@ def _lower_isolation(conn: Connection) -> None:
 
 def restart_as_read_committed(conn: Connection) -> None:
     """Replace a PostgreSQL transaction, in which the application's listeners may have run a query."""
-    conn.exec_driver_sql("ROLLBACK AND CHAIN")
+    # After a ROLLBACK, psycopg discards its prepared statements, and that counts as the first query.
+    conn.exec_driver_sql("COMMIT AND CHAIN")
     conn.exec_driver_sql("SET TRANSACTION ISOLATION LEVEL READ COMMITTED")
 
 

@@ -300,6 +300,27 @@ async def test_a_metrics_scrape_blocked_by_a_table_lock_times_out_and_releases_i
             assert shop.landed.runtime.engine.pool.checkedout() == 0
 
 
+@on_postgres
+async def test_a_scrape_is_not_compiled(app_db):
+    """Nor does it read at SERIALIZABLE, where it would conflict with the application."""
+    engine = create_engine(app_db.url, isolation_level="SERIALIZABLE", poolclass=NullPool)
+    settings = set()
+
+    @event.listens_for(engine, "before_cursor_execute")
+    def record_settings(_conn, cursor, statement, *_):
+        if "RECURSIVE" in statement:
+            query = "SELECT current_setting('jit'), current_setting('transaction_isolation')"
+            settings.add(cursor.execute(query).fetchone())
+
+    shop = Shop(sessionmaker(engine))
+    async with serving(shop.landed) as client:
+        await shop.landed.start()
+        settings.clear()
+        for _ in range(8):  # psycopg prepares a statement at its sixth use
+            assert (await probe(client))[2] == 1
+    assert settings == {("off", "read committed")}
+
+
 async def test_a_process_without_a_database_is_alive_but_not_ready():
     with socket.create_server(("127.0.0.1", 0)) as closed:
         url = f"postgresql+psycopg://ann:secret@127.0.0.1:{closed.getsockname()[1]}/shop"

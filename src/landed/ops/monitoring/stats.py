@@ -17,7 +17,7 @@ from sqlalchemy import BigInteger, ColumnElement, Select, cast, delete, func, li
 from landed._internal.instrumentation import EventCallback
 from landed._internal.version import __version__
 from landed.db import tables
-from landed.db.connection import AppConnection, insert_into, is_postgres
+from landed.db.connection import AppConnection, insert_into
 from landed.db.statements import Prepared, StatementParts, distinct_pairs
 from landed.db.tables import stats
 from landed.effects.loops.attempt_runner import EFFECT_OUTCOMES
@@ -162,10 +162,11 @@ class QueueStats(NamedTuple):
 
 
 def queues(db: AppConnection) -> list[QueueStats]:
-    """Return the queue lengths of the functions that have entries, each at most ``DEPTH_MAX``."""
-    if is_postgres(db.conn.dialect):
-        # The planner overestimates the recursion, and would compile the query for seconds.
-        db.conn.exec_driver_sql("SELECT pg_catalog.set_config('jit', 'off', true)")
+    """Return the queue lengths of the functions that have entries, each at most ``DEPTH_MAX``.
+
+    Read them in the background (``Database.in_background``). The planner overestimates the recursion, and
+    would otherwise compile the query for seconds.
+    """
     rows: Sequence[Any] = _QUEUES.execute(db).all()
     return [
         QueueStats(queue, name, due, scheduled, max(0, waited_us or 0) / _US)
