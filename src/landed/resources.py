@@ -419,6 +419,7 @@ class Resources:
             await self.intake.close()
             for api in {effect.api for effect in self.effects.values() if effect.api}:
                 await api.pools.aclose()
+            await blocking.to_thread(self.keys.pending_writes.close)
             await blocking.to_thread(self.runtime.close)
 
     def _reopen(self) -> None:

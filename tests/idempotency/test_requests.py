@@ -13,11 +13,12 @@ from contextlib import ExitStack, suppress
 from functools import cache, partial, wraps
 
 import pytest
-from sqlalchemy import make_url
+from sqlalchemy import NullPool, create_engine, make_url
 from sqlalchemy.util import await_only
 
 from landed import ConfigurationError, Rejected
 from landed.db.pools import in_greenlet
+from landed.idempotency import pending_writes
 from landed.idempotency.records import KeyState
 from landed.ops.request_timeline import explain_requests
 from tests.idempotency import sites
@@ -302,6 +303,76 @@ def test_a_slow_request_is_unknown_until_it_ends_and_then_its_response_is_replay
     with gate.holding(route.send):
         assert code_of(route.send()) == (500, "outcome_unknown")
     assert (gate.first.result().json(), route.send().json(), route.starts) == (1, 1, 1)
+
+
+class Outage:
+    """Disconnects a PostgreSQL site when it is called. It accepts connections again after the block."""
+
+    def __init__(self, site):
+        self._name = site.url.database
+        self._server = create_engine(site.url.set(database="postgres"), poolclass=NullPool)
+
+    def _execute(self, statement):
+        with self._server.begin() as conn:
+            conn.exec_driver_sql(statement)
+
+    def __call__(self):
+        self._execute(f"ALTER DATABASE {self._name} ALLOW_CONNECTIONS false")
+        sessions = f"pg_stat_activity WHERE datname = '{self._name}'"
+        self._execute(f"SELECT pg_terminate_backend(pid, 30000) FROM {sessions}")
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        self._execute(f"ALTER DATABASE {self._name} ALLOW_CONNECTIONS true")
+
+
+on_postgres_sites = pytest.mark.parametrize(
+    "new_site",
+    [kind for kind in KINDS if "postgres" in (DJANGO_DATABASE or kind).partition(":")[0]],
+    indirect=True,
+)
+
+
+@on_postgres_sites
+def test_a_response_is_stored_after_an_outage(new_site):
+    site = new_site(duplicate_wait=30)
+    with Outage(site) as outage:
+        route = Counted(site, before=outage)
+        assert route.send().json() == 1
+    assert (route.send().json(), route.starts) == (1, 1)
+
+
+@on_postgres_sites
+def test_a_key_is_released_after_an_outage(new_site):
+    site = new_site()
+    with Outage(site) as outage:
+
+        def release(incoming):
+            outage()
+            incoming.release()
+            return Reply(status=429)
+
+        assert site.once(release)().status_code == 429
+    site.landed.close_sync()  # waits for the remaining writes
+    assert site.landed.key_status_sync("k", caller=f"ann-{site.name}").state is KeyState.ABSENT
+
+
+@on_postgres_sites
+@pytest.mark.parametrize("limit", ["time", "memory"])
+def test_waiting_for_the_database_is_bounded(new_site, limit, monkeypatch, caplog):
+    site = new_site(unknown_after=0 if limit == "time" else 60)
+    monkeypatch.setattr(pending_writes, "CLOSE_S", 1000)
+    if limit == "memory":
+        monkeypatch.setattr(pending_writes, "BYTES_MAX", 100_000)
+    with Outage(site) as outage:
+        assert site.once(lambda _: outage() or Reply(b"x" * 100_000))().status_code == 201
+        if limit == "time":
+            site.landed.close_sync()
+        assert caplog.text.count("could not be completed") == 1
+    status = site.landed.key_status_sync("k", caller=f"ann-{site.name}")
+    assert status.state is (KeyState.UNKNOWN if limit == "time" else KeyState.IN_PROGRESS)
 
 
 def test_a_route_that_releases_its_key_runs_again(site):

@@ -33,6 +33,7 @@ from landed.db.sessions import DeferredEnqueue, write_bind, write_connection
 from landed.db.types import schema_on, to_storable
 from landed.idempotency import records
 from landed.idempotency.keys import KeyedRequest, format_caller
+from landed.idempotency.pending_writes import FinalWrite, PendingWrites
 from landed.idempotency.problems import ProblemCode, key_problem
 from landed.idempotency.records import KeyClaim, KeyedOperation, Timing
 from landed.idempotency.tables import (
@@ -154,6 +155,7 @@ class KeyStore:
         self.tenants: Tenants | None = None
         self.runtime: Runtime | None = None
         """``None`` until the application needs one."""
+        self.pending_writes = PendingWrites(self._try_final_write)
         self._calls = count(1)
 
     # --- Identities
@@ -323,6 +325,36 @@ class KeyStore:
             await database.transact(self._prepare_tables, is_read_committed=True)
             remember_tables(database.engine)
         return await database.transact(lambda db: work(db.conn), is_atomic=is_atomic)
+
+    def commit_final_sync(self, write: FinalWrite) -> None:
+        """Commit a request's last write, or leave it to the background after an outage. It never raises."""
+        # Twice, because the connection may have been closed while the function ran.
+        with suppress(Exception):
+            return self._try_final_write(write)
+        try:
+            self._try_final_write(write)
+        except Exception as e:  # noqa: BLE001  # the client must still get its response
+            self._retry_in_background(write, e)
+        return None
+
+    async def commit_final(self, write: FinalWrite) -> None:
+        """Commit a request's last write like ``commit_final_sync``, without blocking the event loop."""
+        with suppress(Exception):
+            return await self.commit(write.work, is_atomic=False, priority=Priority.URGENT)
+        try:
+            await self.commit(write.work, is_atomic=False, priority=Priority.URGENT)
+        except Exception as e:  # noqa: BLE001
+            self._retry_in_background(write, e)
+        return None
+
+    def _try_final_write(self, write: FinalWrite) -> None:
+        self.commit_sync(write.work, is_atomic=False, priority=Priority.URGENT)
+
+    def _retry_in_background(self, write: FinalWrite, error: Exception) -> None:
+        if self._is_test_bind:  # a test's connection belongs to its thread
+            write.log_failure(error)
+        else:
+            self.pending_writes.add(write, error, for_s=self.timing.unknown_after_s)
 
     @property
     def _bind(self) -> Any:

@@ -1,4 +1,4 @@
-"""``@landed.once``: the life of one request, in any framework (rules K15 to K18, and K23 to K26).
+"""``@landed.once``: the life of one request, in any framework (rules K15 to K18, K23 to K26, and K29).
 
 The outermost middleware creates a ``RequestAttempt`` and finishes it. In between, the decorator claims the key
 and starts the function. Landed observes only how the function ends, and nothing that it does.
@@ -27,6 +27,7 @@ from landed.db.pools import Priority
 from landed.idempotency import records
 from landed.idempotency.key_store import KeyStore, reporting_outages
 from landed.idempotency.keys import Key, KeyedRequest, create_key
+from landed.idempotency.pending_writes import FinalWrite
 from landed.idempotency.problems import ProblemCode, key_problem
 from landed.idempotency.records import (
     STORED_BYTES_MAX,
@@ -293,7 +294,7 @@ class RequestAttempt:
     # --- After all of the application's code
 
     def finish_sync(self) -> None:
-        """Store how the request ended. A failure is logged, and leaves the outcome unknown.
+        """Store how the request ended. After an outage of the database, that continues in the background.
 
         A duplicate request waits here for the first one's response, because by now it holds none of the
         application's locks, connections or session data. If no response arrives, it keeps its 409.
@@ -306,12 +307,9 @@ class RequestAttempt:
                 if not pause_s:
                     break
                 time.sleep(pause_s)
-        for store, work in self._end_attempt():
-            try:
-                return store.commit_sync(work, is_atomic=False, priority=Priority.URGENT)
-            except Exception as e:  # noqa: BLE001  # the client must still get its response
-                self._log_failure(e)
-        return None
+        if (write := self._end_attempt()) is not None:
+            assert self._claimed is not None
+            self._claimed.route.store.commit_final_sync(write)
 
     async def finish(self) -> None:
         """Store how the request ended like ``finish_sync``, without blocking the event loop."""
@@ -323,12 +321,9 @@ class RequestAttempt:
                 if not pause_s:
                     break
                 await asyncio.sleep(pause_s)
-        for store, work in self._end_attempt():
-            try:
-                return await store.commit(work, is_atomic=False, priority=Priority.URGENT)
-            except Exception as e:  # noqa: BLE001
-                self._log_failure(e)
-        return None
+        if (write := self._end_attempt()) is not None:
+            assert self._claimed is not None
+            await self._claimed.route.store.commit_final(write)
 
     def _store_to_poll(self) -> KeyStore | None:
         """Return the store to poll, if this request is a duplicate of a running one and has its response."""
@@ -336,26 +331,26 @@ class RequestAttempt:
             return None
         return self._claimed.route.store if self._claimed.claim.is_running_elsewhere else None
 
-    def _end_attempt(self) -> list[tuple[KeyStore, Callable[[Connection], None]]]:
-        """End the attempt, and return the work that completes or deletes its row, once for each try."""
+    def _end_attempt(self) -> FinalWrite | None:
+        """End the attempt, and return the write that completes or deletes its row, if it needs one."""
         with self._lock:
             # A timeout middleware cannot stop a thread, and a retry must not run beside it.
             if self._is_running and self._claimed is not None and self._claimed.route.is_repeatable:
                 self._stage = _Stage.DETACHED
-                return []
+                return None
             keeps_key = self.keeps_key
             stage = self._stage
             self._stage = _Stage.FINISHED
         if self._claimed is None or stage is _Stage.FINISHED:
-            return []
+            return None
         route, claim = self._claimed
         outcome = self._build_outcome()._replace(error=self._error)
         if claim.stored_outcome is not None:
             route.store.count_replay(route.name)
         if claim.needs_escalation:
-            return [(route.store, claim.escalate)]
+            return FinalWrite(claim, claim.escalate)
         if not keeps_key:
-            return [(route.store, claim.discard)] * 2 if claim.may_own else []
+            return FinalWrite(claim, claim.discard) if claim.may_own else None
         if route.is_repeatable and (outcome.is_unresolved or outcome.status in _RETRY_STATUSES):
             outcome = outcome._replace(state=RowState.STARTED, content=None)
         elif outcome.is_unresolved:
@@ -370,8 +365,8 @@ class RequestAttempt:
             if erase is not None:
                 erase(conn)
 
-        # Twice, because the connection may have been closed while the function ran.
-        return [(route.store, complete)] * 2
+        size = len(outcome.content or b"")
+        return FinalWrite(claim, complete, has_started=True, response_bytes=size)
 
     def _build_outcome(self) -> CallOutcome:
         if self._head is None:
@@ -383,13 +378,6 @@ class RequestAttempt:
             return CallOutcome(RowState.RESPONSE, self._head.status_code, None)
         content = records.encode_response(replace(self._head, body=bytes(self._body)))
         return CallOutcome(RowState.RESPONSE, self._head.status_code, content)
-
-    def _log_failure(self, error: Exception) -> None:
-        assert self._claimed is not None
-        claim = self._claimed.claim
-        # The text of a database error would contain the response.
-        message = "The key %s of %s could not be completed: %s"
-        _LOG.error(message, claim.digest.hex(), claim.operation.route, type(error).__name__)
 
 
 def _is_cors(header: tuple[str, str]) -> bool:
