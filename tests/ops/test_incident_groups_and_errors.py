@@ -232,7 +232,7 @@ async def test_a_redelivery_with_a_changed_payload_is_handled_only_if_the_operat
         stale = await conflict(2)
         assert PERSON not in str(await conflict(PERSON))
         current = await conflict(3)
-        assert ["Second payload", "cents 3"] in current["details"]
+        assert "data.object.cents" in current["description"]
         for action in ("accept-both", "keep-first"):
             assert "has changed" in (await shop.resolve(stale, action, "bob"))["title"]
         await shop.resolve(current, "accept-both", "ann")

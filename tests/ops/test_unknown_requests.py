@@ -25,6 +25,7 @@ from tests.support.internals import run
 
 CALLER, SECRET = "ann@example", "s3cret-token"
 REVIEWED = {"reason": "checked the orders", "no_approver": True}
+REVEAL = ("--reveal", "--reason", "ticket 7")
 
 
 def current_user(x_user: Annotated[str, Header()]) -> str:
@@ -138,8 +139,8 @@ async def test_the_command_line_resolves_one_request_and_releases_the_group(open
         assert "requests with an unknown outcome: 3" in output
         _, output = await shop.cli(capsys, "incidents", "list", "--json")
         (group,) = json.loads(output)["incidents"]
-        _, output = await shop.cli(capsys, "incidents", "show", group["id"])
-        assert all(f"Path: /orders/{name}" in output for name in "abc")
+        _, output = await shop.cli(capsys, "incidents", "show", group["id"], *REVEAL)
+        assert all(f": /orders/{name}" in output for name in "abc")
         resolve, why = ("incidents", "resolve"), ("--reason", "checked", "--approver", "cy")
         response = ("respond", "--status", "402", "--body", '"declined"')
         assert (await shop.cli(capsys, *resolve, group["id"], *response, *why))[0] != 0
@@ -190,7 +191,10 @@ async def test_admin_encrypt_covers_the_caller_and_the_path(open_shop, capsys, m
         assert (await shop.cli(capsys, "admin", "encrypt"))[0] == 0
         assert shop.find(CALLER) == shop.find(SECRET) == set()
         (incident,) = await shop.incidents()
-        assert dict(incident["details"])["Path"] == f"/orders/{SECRET}"
+        _, output = await shop.cli(capsys, "explain", incident["name"], *REVEAL)
+        assert f"payload: /orders/{SECRET}" in output
+        _, output = await shop.cli(capsys, "admin", "audit", incident["name"])
+        assert "payload: ticket 7" in output
 
 
 @sync_only
@@ -216,7 +220,7 @@ async def test_requests_are_grouped_by_how_far_the_route_got(open_shop, capsys):
         name = "request/" + (await shop.post("paid", "pay")).json()["request_id"][:12]
         code, output = await shop.cli(capsys, "explain", name)
         assert code == 0
-        for expected in (f"{name} is unknown", errors[1]["where"], CALLER, "/pay/paid"):
+        for expected in (f"{name} is unknown", errors[1]["where"], CALLER, "route POST /pay/"):
             assert expected in output
         why = "--reason", "paid", "--no-approver"
         await shop.cli(capsys, "incidents", "resolve", name, "respond", "--status", "201", *why)

@@ -22,6 +22,8 @@ from landed.cli.operator import (
 from landed.cli.options import AppArgument, load_app
 
 if TYPE_CHECKING:
+    from uuid import UUID
+
     from landed.cli.database import OpenedDatabase
     from landed.db.database import Database
     from landed.db.migrations import TableSet
@@ -176,10 +178,12 @@ def audit(
     """
     from landed.ops import audit as audit_log
     from landed.ops.timeline import find_related
+    from landed.ops.triage.unknown_requests import find_keys
 
-    ids = None
+    ids: list[UUID | str] | None = None
     if what is not None:
-        ids = db.read_sync(lambda tx: find_related(tx.conn, what))
+        ids = [*db.read_sync(lambda tx: find_related(tx.conn, what))]
+        ids += [row.key_digest.hex() for row in db.read_sync(lambda tx: find_keys(tx.conn, what))]
         store = None if db.app is None else db.app._resources.store
         if store is not None and (id := store.find_id(what)) is not None:
             ids.append(id)

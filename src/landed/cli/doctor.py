@@ -297,6 +297,7 @@ def _explain_work(db: OpenedDatabase, action: Action, what: str, *, reveal: bool
     from landed.ops import audit
     from landed.ops.request_timeline import explain_requests
     from landed.ops.timeline import SEARCH_MAX, find_related, load_timelines
+    from landed.ops.triage.payloads import reveal_subject
 
     def output(tx: AppConnection) -> list[Timeline]:
         return list(load_timelines(tx, find_related(tx.conn, what)).values())
@@ -304,14 +305,17 @@ def _explain_work(db: OpenedDatabase, action: Action, what: str, *, reveal: bool
     timelines = db.read_sync(output)
     document = db.read_sync(lambda tx: explain_requests(tx, what))
     db.act(audit.audit_timelines, action, {timeline.id: timeline.kind for timeline in timelines})
-    lines = [line for request in document for line in _format_timeline(request)]
-    for timeline in timelines:
-        document.append({**asdict(timeline), "lines": [line._asdict() for line in timeline.lines]})
-        lines += _format_timeline(document[-1])
-        if reveal and timeline.kind in audit.KINDS:
-            contents = db.act(audit.reveal, action, timeline.kind, timeline.id)
-            document[-1]["payloads"] = [payload.decode(errors="replace") for payload in contents]
-            lines += [f"  payload: {payload}" for payload in document[-1]["payloads"]]
+    document += [
+        {**asdict(timeline), "lines": [line._asdict() for line in timeline.lines]}
+        for timeline in timelines
+    ]
+    lines = []
+    for entry in document:
+        lines += _format_timeline(entry)
+        if reveal:
+            contents = db.act(reveal_subject, action, str(entry["id"]))
+            entry["payloads"] = [payload.decode(errors="replace") for payload in contents]
+            lines += [f"  payload: {payload}" for payload in entry["payloads"]]
     if len(timelines) >= SEARCH_MAX:
         lines.append(f"The search stopped at {SEARCH_MAX} matches. Pass a whole key or an id.")
     return CommandResult(document, lines)

@@ -157,15 +157,34 @@ def show(
             lines.append("  ".join(("", item["subject"], item["id"], *map(": ".join, details))))
         db.act(audit.audit_timelines, action, kinds)
         if reveal:
-            incident["payloads"] = []
-            for id, kind in kinds.items():
-                if kind in audit.KINDS:
-                    payloads = db.act(audit.reveal, action, kind, id)
-                    incident["payloads"] += [data.decode(errors="replace") for data in payloads]
-            lines += [f"  payload: {payload}" for payload in incident["payloads"]]
+            lines += _reveal_payloads(db, action, incident, subject)
     return CommandResult(
         matches, lines or [f"{subject} has no open incident"], is_success=not matches
     )
+
+
+def _reveal_payloads(db: OpenedDatabase, action: Action, incident: Json, subject: str) -> list[str]:
+    """Add the payloads of an incident's subjects to its JSON, and return their output lines.
+
+    In a group, those are the subjects that were named, or else the ones that are listed.
+    """
+    from landed.ops.timeline import find_related
+    from landed.ops.triage.payloads import reveal_subject
+
+    if incident["payload_id"] is not None:
+        labels = {incident["payload_id"]: "payload"}
+    elif subject == incident["id"]:
+        labels = {item["id"]: f"payload of {item['subject']}" for item in incident["items"]}
+    else:
+        ids = db.read_sync(lambda tx: find_related(tx.conn, subject))
+        labels = {str(id): "payload" for id in ids}
+    revealed = [
+        (label, payload.decode(errors="replace"))
+        for id, label in labels.items()
+        for payload in db.act(reveal_subject, action, id)
+    ]
+    incident["payloads"] = [payload for _, payload in revealed]
+    return [f"  {label}: {payload}" for label, payload in revealed]
 
 
 @command(incidents, why="")

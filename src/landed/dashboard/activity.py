@@ -31,6 +31,7 @@ from landed.ops.timeline import load_timelines
 from landed.ops.triage import task_actions
 from landed.ops.triage.incident_text import format_iso_time
 from landed.ops.triage.incidents import format_timeline
+from landed.ops.triage.payloads import reveal_subject
 from landed.ops.triage.resolution import REASON_MISSING, WHY_CHARS_MIN
 from landed.worker.definitions.registry import Registry
 from landed.worker.dispatch import restore_detection
@@ -380,7 +381,7 @@ def change_pause(runtime: Runtime, body: Json, *, actor: str, key: str) -> tuple
     return 200, dict(result.after)
 
 
-def reveal(runtime: Runtime, id: UUID, body: Json, *, actor: str) -> Json:
+def reveal(runtime: Runtime, id: str, body: Json, *, actor: str) -> Json:
     """Return an item's payloads, and record the access in the audit log.
 
     Raises:
@@ -392,19 +393,11 @@ def reveal(runtime: Runtime, id: UUID, body: Json, *, actor: str) -> Json:
         raise InvalidRequestError(REASON_MISSING)
     action = audit.Action(action_id=uuid4(), actor=actor, reason=reason)
 
-    def work(db: AppConnection) -> list[bytes]:
-        items = Activity(db).load([id])
-        timeline = load_timelines(db, [id]).get(id)
-        if not items or timeline is None:
-            return []
-        if items[0].kind == "publication":  # its timeline may be that of the event that caused it
-            return audit.reveal(db, action, "task", id)
-        return audit.reveal(db, action, timeline.kind, timeline.id)
-
+    payloads = _transact(runtime, lambda db: reveal_subject(db, action, id))
     return {
         "payloads": [
             {"text": payload[:_PAYLOAD_BYTES_SHOWN].decode(errors="replace"), "bytes": len(payload)}
-            for payload in _transact(runtime, work)
+            for payload in payloads
         ],
         "bytes_shown": _PAYLOAD_BYTES_SHOWN,
     }

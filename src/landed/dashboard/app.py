@@ -407,7 +407,7 @@ class Dashboard:
                     status, result = await self._runtime.run_off_loop(change)
                     self._runtime.notify()
                 case ["api", "activity", id, "payload"]:
-                    reveal = partial(activity.reveal, self._runtime, UUID(id), body, actor=actor)
+                    reveal = partial(activity.reveal, self._runtime, id, body, actor=actor)
                     result = await self._runtime.run_off_loop(reveal)
                     status = 200
                 case ["api", "aggregates", "payload"]:

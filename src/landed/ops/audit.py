@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable, Collection, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any, Final, NamedTuple
 from uuid import UUID, uuid5
 
@@ -20,7 +20,7 @@ from landed.db.connection import AppConnection, insert_into
 from landed.db.tables import audit_log, effects, receipts
 from landed.inbox import quarantine
 from landed.inbox.classification import SourceConfig
-from landed.inbox.receipts import Routes
+from landed.inbox.receipts import RECEIPT, Routes
 from landed.worker.store.tasks import all_tasks
 
 # --- Operator actions (rule H42)
@@ -191,6 +191,8 @@ TIMELINE: Final = "payload.timeline"
 """The audit action for showing a timeline, whose errors may quote a payload."""
 AGGREGATE: Final = "aggregate"
 """The kind of subject whose payloads are in the event log."""
+REQUEST: Final = "request"
+"""The kind of subject whose payload is its path."""
 _CONTENTS: Final = {
     "receipt": ((receipts.c.receipt_id, receipts.c.body),),
     "effect": ((effects.c.effect_id, effects.c.payload), (effects.c.effect_id, effects.c.result)),
@@ -204,28 +206,30 @@ KINDS: Final = tuple(_CONTENTS)
 def reveal(db: AppConnection, action: Action, kind: str, id: UUID) -> list[bytes]:
     """Return decrypted payloads for an operator to view, and record the access in the audit log.
 
-    ``kind`` is ``receipt`` for a received event's body, ``effect`` for an effect's arguments and
-    result, or ``task`` for a job's arguments or a message's body. Erased payloads are omitted.
+    ``kind`` is ``receipt`` for a received event's body and the newest one that conflicts with it,
+    ``effect`` for an effect's arguments and result, or ``task`` for a job's arguments or a message's
+    body. Erased payloads are omitted.
 
     Raises:
         PayloadUnreadableError: An encryption key is missing.
     """
-    payloads: list[bytes] = []
-
-    def work() -> tuple[Details, Details]:
-        for column, content in _CONTENTS[kind]:
-            stored: StoredPayload | None = db.conn.execute(
-                select(content).where(column == id)
-            ).scalar()
-            if (payload := readable(stored)) is not None:
-                payloads.append(payload)
-        return {}, {"bytes": sum(map(len, payloads))}
-
-    reveal_action = Action(
-        action_id=uuid5(action.action_id, str(id)), actor=action.actor, reason=action.reason
-    )
-    perform(db, reveal_action, REVEAL, f"{kind}/{id}", work)
+    stored: list[StoredPayload | None] = [
+        db.conn.scalar(select(content).where(column == id)) for column, content in _CONTENTS[kind]
+    ]
+    if kind == RECEIPT and (conflict := quarantine.newest_conflict(db.conn, id)) is not None:
+        stored.append(conflict.body)
+    payloads = [payload for payload in map(readable, stored) if payload is not None]
+    record_reveal(db, action, kind, str(id), payloads)
     return payloads
+
+
+def record_reveal(
+    db: AppConnection, action: Action, kind: str, id: str, payloads: Collection[bytes]
+) -> None:
+    """Record in the audit log that an operator is shown the payloads of one subject."""
+    reveal_action = replace(action, action_id=uuid5(action.action_id, id))
+    size = sum(map(len, payloads))
+    perform(db, reveal_action, REVEAL, f"{kind}/{id}", lambda: ({}, {"bytes": size}))
 
 
 def audit_timelines(db: AppConnection, action: Action, timelines: Mapping[UUID, str]) -> None:
@@ -243,11 +247,11 @@ def audit_timelines(db: AppConnection, action: Action, timelines: Mapping[UUID, 
 
 
 def list_payload_access(
-    conn: Connection, ids: Collection[UUID] | None, *, limit: int
+    conn: Connection, ids: Collection[UUID | str] | None, *, limit: int
 ) -> list[RowMapping]:
     """Return the audit records of payload access, newest first, optionally only for ``ids``."""
     query = select(audit_log).where(audit_log.c.action.in_([REVEAL, TIMELINE]))
     if ids is not None:
-        subjects = [f"{kind}/{id}" for kind in (*KINDS, AGGREGATE) for id in ids]
+        subjects = [f"{kind}/{id}" for kind in (*KINDS, AGGREGATE, REQUEST) for id in ids]
         query = query.where(audit_log.c.subject.in_(subjects))
     return list(conn.execute(query.order_by(audit_log.c.at.desc()).limit(limit)).mappings())

@@ -21,7 +21,7 @@ def explain_requests(db: AppConnection, text: str) -> list[dict[str, Any]]:
 def _explain(row: Row[Any], now_us: int) -> dict[str, Any]:
     name = unknown_requests.name_of(row.key_digest.hex())
     state, explanation = _describe_state(row, now_us)
-    details = {"route": row.route, "path": row.path, "caller": row.caller, "tenant": row.tenant}
+    details = {"route": row.route, "caller": row.caller, "tenant": row.tenant}
     origin = ", ".join(f"{label} {value}" for label, value in details.items() if value)
     lines = [TimelineEntry(row.recorded_at, "The key was stored", origin)]
     waits_for = ""

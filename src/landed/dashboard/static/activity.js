@@ -1,6 +1,6 @@
 // The activity page. The URL's query holds the filters, and its fragment the open item.
 
-import { $, announce, button, clock, get, h, isViewOnly, many, pause, post, timeline, when } from "./parts.js";
+import { $, announce, button, clock, get, h, isViewOnly, many, pause, payloadForm, post, reasonField, required, timeline, when } from "./parts.js";
 import { KINDS, REFRESH_MS, count, link, load, redraw, state, stateOf } from "./items.js";
 import { drawChart } from "./chart.js";
 
@@ -182,14 +182,6 @@ function confirmAction(action, chosen) {
 }
 $("confirm").addEventListener("close", () => { if (document.activeElement === document.body) $("list").focus({ preventScroll: true }); });
 
-const reasonField = () => h("input", { name: "reason", maxlength: 500, autocomplete: "off" });
-
-function required(field) {
-  if (field.value.trim().length >= 3) return field.value;
-  field.focus();
-  throw new Error("Enter a short reason. It is stored in the audit log with your name.");
-}
-
 // --- One item. Its timeline may quote a payload, so it is loaded only on request
 
 const openId = () => /^#([0-9a-f-]{36})$/.exec(location.hash)?.[1];
@@ -227,23 +219,8 @@ function itemDetails({ item, timeline: lines, explanation, waits_for: next, rela
     h("h3", {}, "Timeline"), timeline(lines),
     related.length ? [h("h3", {}, "Related"), h("ul", { class: "rows" }, related.map((one) => h("li", {},
       h("a", { href: `#${one.id}` }, one.subject), h("span", { class: "soft" }, one.function === null ? KINDS[one.kind] : one.function), stateOf(one))))] : null,
-    isViewOnly ? null : [h("h3", {}, "Payload"), payloadForm(item)],
+    isViewOnly ? null : [h("h3", {}, "Payload"), payloadForm(`api/activity/${item.id}/payload`)],
   ];
-}
-
-function payloadForm(item) {
-  const reason = reasonField();
-  const show = button("Show payload", async () => {
-    const response = await post(`api/activity/${item.id}/payload`, { reason: required(reason) });
-    if (response.status !== 200) throw new Error(response.title);
-    const shown = response.payloads.map(({ text, bytes }) => [h("pre", { class: "payload", tabindex: 0 }, text),
-      bytes > response.bytes_shown ? h("p", { class: "small soft" }, `The first ${many(response.bytes_shown, "byte")} of ${bytes.toLocaleString("en")}.`) : null]);
-    const result = h("div", { class: "head", tabindex: -1 }, shown.length ? shown : h("p", { class: "soft" }, "There is no payload, or it was erased."));
-    element.replaceWith(result);
-    result.focus();
-  });
-  const element = h("form", { class: "prompt", submit: (event) => { event.preventDefault(); show.click(); } }, h("label", {}, "Reason for viewing it, for the audit log", reason), show);
-  return element;
 }
 
 $("drawer").addEventListener("close", () => {

@@ -1,14 +1,14 @@
 // Incident cards and their resolution buttons. All incident text comes from the server.
 
-import { button, failure, get, h, isViewOnly, post, announce, timeline, when } from "./parts.js";
+import { button, failure, get, h, isViewOnly, payloadForm, post, announce, timeline, when } from "./parts.js";
 
 const LANDED = document.documentElement.dataset.landed ?? "./"; // the relative URL of landed.asgi()
 const OPEN_AT_ONCE = 10; // later incidents are collapsed to one row each
-const cards = new Map(); // id -> { incident, mode, article, head, actions, panel, row }
+const cards = new Map(); // id -> { incident, mode, article, head, actions, payload, panel, row }
 
 function create(incident, isMember = false) {
-  const card = { head: h("div", { class: "head" }), actions: h("div", { class: "actions" }), panel: null, isMember };
-  card.article = h("article", { class: "card", "aria-labelledby": `about-${incident.id}` }, card.head, card.actions);
+  const card = { head: h("div", { class: "head" }), actions: h("div", { class: "actions" }), payload: h("div", { class: "payloads" }), panel: null, isMember };
+  card.article = h("article", { class: "card", "aria-labelledby": `about-${incident.id}` }, card.head, card.actions, card.payload);
   return card;
 }
 
@@ -46,9 +46,10 @@ function draw(card, incident) {
   const isDecided = incident.ended || incident.progress;
   if (!isDecided || !card.incident) describe(card, incident, isDecided);
   else for (const line of card.head.querySelectorAll(".now")) line.remove(); // no longer true
+  if (incident.ended || incident.payload_id !== card.incident?.payload_id) card.payload.replaceChildren(); // it is another subject's
   card.incident = incident;
   card.row?.replaceChildren(h("b", {}, incident.subject), ` ${incident.summary}${incident.ended ? `: ${incident.ended.by} ${incident.ended.resolution}` : ""}`);
-  const mode = incident.ended ? "ended" : incident.progress ? "retrying" : incident.actions.map((option) => option.action).join();
+  const mode = incident.ended ? "ended" : incident.progress ? "retrying" : [...incident.actions.map((option) => option.action), Boolean(incident.payload_id)].join();
   if (mode === card.mode) update(card);
   else fill(card, mode);
 }
@@ -98,8 +99,17 @@ const more = (incident) => `More about ${incident.subject}`;
 function choices(card) {
   return [
     ...card.incident.actions.filter((option) => !option.quiet && !isViewOnly).map((option) => choice(card, option)),
+    ...(card.incident.payload_id && !isViewOnly ? [payloadButton(card.payload, () => card.incident.payload_id)] : []),
     button("More", (element) => toggle(card, element), { kind: "quiet more", "aria-expanded": "false", "aria-label": more(card.incident) }),
   ];
+}
+
+/** Return a button that opens or closes the form for a subject's payload in `place`. */
+function payloadButton(place, getId) {
+  return button("Show payload…", () => {
+    place.replaceChildren(...(place.hasChildNodes() ? [] : [payloadForm(`${LANDED}api/activity/${getId()}/payload`)]));
+    place.querySelector("input")?.focus();
+  }, { kind: "quiet" });
 }
 
 const choice = (card, option) => button(option.label, (element) => (option.prompt ? promptForReason(card, option, element) : resolve(card, option)), { kind: option.main ? "main" : "", "data-action": option.action });
@@ -184,11 +194,18 @@ async function loadDetails(incident) {
   const list = h("ol", { class: first.items[0]?.incident ? "members" : "rows" });
   const next = h("div", {});
   const add = (page) => {
-    list.append(...page.items.map((item) => item.incident ? member(item.incident) : h("li", {}, h("a", { href: `${LANDED}?find=${encodeURIComponent(item.subject)}` }, item.subject), h("span", { class: "mono" }, item.id), when(item.at))));
+    list.append(...page.items.map((item) => item.incident ? member(item.incident) : row(item)));
     next.replaceChildren(...(page.next === null ? [] : [button("Show more", async () => add(await get(path + page.next)))]));
   };
   add(first);
   return h("div", {}, list, next);
+}
+
+/** Return the row of one subject of a group. */
+function row(item) {
+  const payload = h("div", { class: "payloads" });
+  return h("li", {}, h("a", { href: `${LANDED}?find=${encodeURIComponent(item.subject)}` }, item.subject), h("span", { class: "mono" }, item.id), when(item.at),
+    isViewOnly ? null : [payloadButton(payload, () => item.id), payload]);
 }
 
 /** Return a card on which one unknown outcome of a group is resolved alone. */

@@ -142,7 +142,7 @@ class HostLimiter:
             self._vacate(host or self._own_host, calls)
 
     def record_outcome(
-        self, outcome: AttemptOutcome | None, *, host: _Host | None = None, is_costly: bool = False
+        self, outcome: AttemptOutcome | None, slot: Slot | None = None, *, is_costly: bool = False
     ) -> None:
         """Release a finished call's capacity, and update the circuit breaker.
 
@@ -150,14 +150,14 @@ class HostLimiter:
         failed for a reason of its own, and says nothing about the API. ``is_costly`` means that
         the failure needs an operator, so the pause grows to the length of the outage so far.
         """
-        host = host or self._own_host
+        host = (slot and slot.host) or self._own_host
         settings = self._worker_settings
         if outcome is None:
             self._vacate(host, 1)
             return
         fields = {"api": self.api}
-        if host.name:
-            fields["host"] = host.name
+        if slot and host.name:  # the name may come from an argument, so the effect stands for it
+            fields["effect_id"] = str(slot.effect_id)
         if isinstance(outcome, Ambiguous | NotSent):
             host.failures += 1
             if host.failures == settings.breaker_after:
@@ -314,9 +314,7 @@ class Slot:
         has_failed = isinstance(outcome, Ambiguous | NotSent)
         is_mistake = isinstance(outcome, NotSent) and outcome.is_mistake
         is_neutral = is_mistake or (has_failed and not self.is_api_at_fault)
-        self._limiter.record_outcome(
-            None if is_neutral else outcome, host=self.host, is_costly=is_costly
-        )
+        self._limiter.record_outcome(None if is_neutral else outcome, self, is_costly=is_costly)
         if not has_failed:
             self._limiter.forget(self.effect_id)
 

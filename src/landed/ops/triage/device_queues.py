@@ -9,7 +9,7 @@ from typing import Final
 
 from landed._internal.task_errors import ActionRejectedError
 from landed.log.offline.store import BlockedEvent, list_blocked_events, open_unlocked
-from landed.ops.triage.incident_text import SubjectInfo, plain_values
+from landed.ops.triage.incident_text import SubjectInfo
 from landed.ops.triage.incidents import DerivedIncident
 
 _NO_ID: Final = re.compile(r"[^\w.-]+")
@@ -77,6 +77,5 @@ def _to_incident(path: Path, blocked: BlockedEvent) -> DerivedIncident:
             "options": f"--queue {path}",
         },
         {"text": blocked.reason, "where": None},
-        plain_values(blocked.event.value),
     )
     return DerivedIncident(_incident_id(path, blocked), blocked.event.event_ms * 1000, 1, info)

@@ -7,8 +7,6 @@ Descriptions may use ``function``, ``api``, ``source`` and ``detail``.
 
 from __future__ import annotations
 
-import json
-import re
 from collections.abc import Mapping, Sequence
 from datetime import UTC, datetime
 from functools import cached_property
@@ -29,9 +27,9 @@ from landed.effects.rules.states import DEFERRED, TERMINAL, EffectReason, Effect
 from landed.effects.store.next_step import UNRESOLVED, NextStep, actions_of, is_stopped, next_step
 from landed.effects.store.records import EFFECT, EffectView, views
 from landed.effects.store.restores import may_have_lost_retry
-from landed.inbox.quarantine import newest_conflict
 from landed.inbox.receipts import RECEIPT
 from landed.ops.triage import unknown_requests
+from landed.ops.triage.masking import mask_arguments
 from landed.ops.triage.unknown_requests import REQUEST
 from landed.providers import get_display_name
 from landed.worker.store import pauses, subscriptions
@@ -572,9 +570,6 @@ def _format_action(
 
 # --- Subjects of incidents
 
-_MONEY: Final = re.compile(r"-?\d+(\.\d+)?|[A-Za-z]{3}")
-"""A number or a currency code. No other payload values are shown without ``--reveal``."""
-_DIFFERENCES_MAX: Final = 3
 _WAITING_MAX: Final = 10_000
 
 KIND_OF: Final[Mapping[str, str]] = {
@@ -622,7 +617,8 @@ class SubjectInfo(NamedTuple):
     """The display data for the event, effect or job that an incident is about.
 
     The ``about`` attribute is the item's display name, such as ``order/77``. The ``words``
-    attribute holds the values to insert into the incident's message templates.
+    attribute holds the values to insert into the incident's message templates. Nothing in it may
+    quote a payload, apart from the text of an exception (rule V15).
     """
 
     kind: str
@@ -631,6 +627,8 @@ class SubjectInfo(NamedTuple):
     error: Mapping[str, str | None] | None = None
     details: Sequence[tuple[str, str]] = ()
     tenant: str | None = None
+    payload_id: str | None = None
+    """The id with which an operator requests the item's payload, if it has one."""
 
     @property
     def label(self) -> str:
@@ -689,11 +687,14 @@ class Subjects:
                 subject = self._receipts[UUID(incident["subject_id"])]
                 info = self._describe_event(kind, incident, subject)
             case "request":
-                return self._describe_request(kind, incident)
+                info = self._describe_request(kind, incident)
+                return info._replace(payload_id=incident["subject_id"])
             case _:
                 return self._describe_queue(kind, incident)
         return info._replace(
-            about=format_subject(info.about, subject.tenant), tenant=subject.tenant
+            about=format_subject(info.about, subject.tenant),
+            tenant=subject.tenant,
+            payload_id=incident["subject_id"],
         )
 
     def about(self, effect: EffectView) -> str:
@@ -701,7 +702,6 @@ class Subjects:
         return subscriptions.format_key(self._key_prefixes, effect.function, effect.effect_key)
 
     def _describe_effect(self, kind: str, incident: IncidentRow, effect: EffectView) -> SubjectInfo:
-        values = plain_values(if_readable(effect.payload), self._key_prefixes.get(effect.function))
         words: dict[str, Any] = {
             "function": effect.function,
             "many": "effects",
@@ -737,7 +737,7 @@ class Subjects:
         attempt = self._attempts.get((effect.effect_id, effect.attempt_no))
         if attempt and attempt.has_traceback and attempt.response_code and not attempt.error:
             words["next"] = words.get("next", "") + _SEE_EXCEPTION.format(id=effect.effect_id)
-        return SubjectInfo(kind, self.about(effect), words, error, [*values, *request_rows])
+        return SubjectInfo(kind, self.about(effect), words, error, request_rows)
 
     def _read_traceback(self, effect: EffectView) -> str:
         query = select(attempts.c.traceback).where(
@@ -752,7 +752,9 @@ class Subjects:
         if attempt := self._attempts.get((effect.effect_id, number)):
             at = datetime.fromtimestamp(attempt.started_at // 1_000_000, UTC)
             if attempt.request:
-                rows.append(("Request", attempt.request))
+                arguments = if_readable(effect.payload)
+                request = mask_arguments(attempt.request, arguments, effect.effect_key)
+                rows.append(("Request", request))
             rows.append(("Attempt began", f"{at:%Y-%m-%d %H:%M:%S} UTC"))
         return [*rows, ("Idempotency key", str(effect.sent_key))]
 
@@ -776,10 +778,7 @@ class Subjects:
             return SubjectInfo(kind, self.about(effect), words, error)
         if row.kind == "job":
             key = subscriptions.format_key(self._key_prefixes, row.function, row.key)
-            values = plain_values(if_readable(row.body), self._key_prefixes.get(row.function))
-            return SubjectInfo(
-                kind, key, words | {"function": row.function, "many": "jobs"}, error, values
-            )
+            return SubjectInfo(kind, key, words | {"function": row.function, "many": "jobs"}, error)
         about = row.subject or row.event_id
         words |= {"is_unnamed": about is None}
         if row.kind == "message":
@@ -791,8 +790,8 @@ class Subjects:
         if kind == "conflict" and row.erased_level:
             return SubjectInfo("erased_conflict", about, {}, None, _event_id_rows(row))
         if kind == "conflict":
-            details = [*self._differences(row.receipt_id), *_event_id_rows(row)]
-            return SubjectInfo(kind, about, {"detail": incident["description"]}, None, details)
+            words = {"detail": incident["description"]}
+            return SubjectInfo(kind, about, words, None, _event_id_rows(row))
         detail = row.detail if row.detail != row.type else ""
         explanation = QUARANTINE_TEXT.get(incident["kind"], incident["description"])
         details = [("Type", row.type), *_event_id_rows(row)]
@@ -812,7 +811,6 @@ class Subjects:
         details = {
             "Caller": row.caller,
             "Tenant": row.tenant,
-            "Path": row.path,
             "Began": began,
             "Responded with": row.status,
         }
@@ -829,31 +827,6 @@ class Subjects:
             words["command"] = "landed restore --app MODULE:APP --reason TEXT"
         details = describe_backlog(self._conn, name) if kind == "stopped" else ()
         return SubjectInfo(kind, name, words, details=details)
-
-    def _differences(self, receipt_id: UUID) -> Sequence[tuple[str, str]]:
-        """Show how two payloads that arrived with the same event id differ.
-
-        Return one (label, text) row for each payload, listing only the differing numbers and
-        currency codes. Return an empty list if none differ.
-        """
-        query = select(receipts.c.body).where(receipts.c.receipt_id == receipt_id)
-        first = _leaf_values(if_readable(self._conn.execute(query).scalar()))
-        newest = newest_conflict(self._conn, receipt_id)
-        second = _leaf_values(None if newest is None else if_readable(newest.body))
-        differing_names = [
-            name for name in first if name in second and str(first[name]) != str(second[name])
-        ]
-        shown_names = [
-            name
-            for name in differing_names
-            if all(_MONEY.fullmatch(str(leaves[name])) for leaves in (first, second))
-        ][:_DIFFERENCES_MAX]
-        if not shown_names:
-            return []
-        return [
-            (title, ", ".join(f"{name} {values[name]}" for name in shown_names))
-            for title, values in (("First payload", first), ("Second payload", second))
-        ]
 
 
 def _effect_kind(stored: str, effect: EffectView, *, is_retrying: bool) -> str:
@@ -911,39 +884,6 @@ def _event_id_rows(row: Row[Any]) -> Sequence[tuple[str, str]]:
 
 def _error_json(text: str | None, where: str | None = None) -> Mapping[str, str | None] | None:
     return {"text": text, "where": where} if text else None
-
-
-def plain_values(payload: bytes | None, key: str | None = None) -> Sequence[tuple[str, str]]:
-    """Return the (name, value) of each top-level number and currency code in a JSON payload.
-
-    These values are shown to operators without revealing the payload. The field named ``key`` is
-    left out.
-    """
-    try:
-        document = json.loads(payload or b"{}")
-    except ValueError:
-        return ()
-    if not isinstance(document, dict):
-        return ()
-    plain = {name: str(value) for name, value in document.items() if name != key}
-    return [(name, value) for name, value in sorted(plain.items()) if _MONEY.fullmatch(value)]
-
-
-def _leaf_values(body: bytes | None) -> dict[str, object]:
-    leaves: dict[str, object] = {}
-
-    def visit(value: object, name: str) -> None:
-        if isinstance(value, dict):
-            for member, inner in value.items():
-                visit(inner, member)
-        elif not isinstance(value, list):
-            leaves.setdefault(name, value)
-
-    try:
-        visit(json.loads(body or b"{}"), "")
-    except (ValueError, RecursionError):
-        return {}
-    return leaves
 
 
 def _attempt_rows(conn: Connection, ids: Sequence[UUID]) -> Sequence[Row[Any]]:

@@ -334,6 +334,7 @@ def format_incident(id: str, since: int, count: int, subject: SubjectInfo, *, no
         "count": count,
         "error": subject.error,
         "details": [list(detail) for detail in subject.details if count == 1],
+        "payload_id": subject.payload_id if count == 1 else None,
         "command": subject.words.get("command", command) + options,
         "timeline": None,
         "note": None,
