@@ -5,6 +5,8 @@ from __future__ import annotations
 import asyncio
 import logging
 import os
+import subprocess
+import sys
 from pathlib import Path
 
 import httpx
@@ -133,6 +135,28 @@ def test_missing_secrets_do_not_fail_registration_and_are_all_listed_in_the_star
         asyncio.run(sample_app.landed.start())
     for name in (*names, "landed dev"):
         assert name in str(raised.value)
+
+
+CLOSING_AT_EXIT = """
+import atexit, logging, sys
+from sqlalchemy import create_engine
+from sqlalchemy.orm import Session
+from landed import Landed
+
+logging.basicConfig(format="%(name)s")
+logging.getLogger("landed").setLevel(logging.DEBUG)
+landed = Landed("tests", create_engine(sys.argv[1]), caller="anonymous")
+atexit.register(landed.close_sync)
+landed.key_status_sync("k", caller="anonymous")
+"""
+
+
+@pytest.mark.parametrize("app_db", ["sqlite", "postgres"], indirect=True)
+def test_an_application_closes_quietly_at_exit(app_db: AppDb) -> None:
+    """Python starts no threads then. SQLAlchemy's pool must not write to Landed's logger either."""
+    command = [sys.executable, "-c", CLOSING_AT_EXIT, app_db.url]
+    ended = subprocess.run(command, capture_output=True, text=True, check=True, timeout=60)
+    assert ended.stderr == ""
 
 
 def test_a_misconfigured_webhook_source_or_handler_raises_at_registration() -> None:

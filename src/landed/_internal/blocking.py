@@ -79,4 +79,11 @@ async def to_thread(function: Callable[[], R]) -> R:
     if not is_blocking():
         return await asyncio.to_thread(function)
     with ThreadPoolExecutor(1, thread_name_prefix="landed") as thread:
-        return thread.submit(contextvars.copy_context().run, function).result()
+        try:
+            future = thread.submit(contextvars.copy_context().run, function)
+        except RuntimeError:
+            if threading.main_thread().is_alive():
+                raise
+        else:
+            return future.result()
+    return function()  # in an `atexit` function, Python starts no more threads

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import asyncio
 import enum
+import logging
 import os
 import selectors
 import threading
@@ -236,6 +237,8 @@ class ClosingPool(QueuePool):
 
     def __init__(self, *args: Any, **options: Any) -> None:
         super().__init__(*args, **options)
+        # SQLAlchemy names the logger after the class's module, which would put it below "landed".
+        self.logger = logging.getLogger(f"{QueuePool.__module__}.{QueuePool.__name__}")
         self.run: Callable[[Callable[[], None]], None] = lambda function: function()
         """Calls a function where it can use the pool's connections."""
         self._pid = os.getpid()
