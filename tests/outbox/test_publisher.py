@@ -12,10 +12,10 @@ from typing import Any
 from unittest.mock import patch
 
 import pytest
-from sqlalchemy import select, update
+from sqlalchemy import create_engine, select, update
 from sqlalchemy.orm import sessionmaker
 
-from landed import Landed
+from landed import ConfigurationError, Landed
 from landed.db.tables import attempts, queues
 from landed.ops.triage.incidents import IncidentList
 from landed.outbox import Delivered, NotDelivered, OutgoingMessage
@@ -167,6 +167,14 @@ def test_a_message_stays_queued_if_its_sink_raises_or_hangs(app_db: AppDb):
         assert made.outbox()[0].state == "queued"
 
 
+@pytest.mark.parametrize("window", ["5 minutes", -1, float("nan"), True])
+def test_an_invalid_dedup_window_raises_at_registration(window: Any):
+    bus = Bus()
+    bus.dedup_window = window
+    with pytest.raises(ConfigurationError, match="Bus: dedup_window="):
+        Landed("shop", create_engine("sqlite:///unused.sqlite")).outbox("stock", bus)
+
+
 def test_resending_an_outbox_message_after_its_destinations_deduplication_window_is_logged(
     app_db: AppDb,
 ):
@@ -174,7 +182,7 @@ def test_resending_an_outbox_message_after_its_destinations_deduplication_window
     with shop(app_db) as made:
         publish(made, ("a", None))
         bus = Bus(lambda _message: NotDelivered("no") if len(bus.reached) == 1 else None)
-        bus.dedup_window = timedelta(seconds=-1)
+        bus.dedup_window = timedelta(0)
         loop = publisher(made, bus, on_event=lambda name, _fields: facts.append(name))
         once(loop)
         assert "publish.outside_window" not in facts, "the first time is no repeat"

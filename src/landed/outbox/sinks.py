@@ -15,6 +15,7 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
+from http.cookiejar import CookieJar, DefaultCookiePolicy
 from typing import Any, Final, Literal, Protocol, get_args
 from urllib.parse import urlsplit
 
@@ -22,7 +23,7 @@ import httpx
 
 from landed._internal.clock import Clock, SystemClock
 from landed._internal.config import prepare_error, redacted
-from landed._internal.durations import store_seconds, to_seconds
+from landed._internal.durations import parse_duration, store_seconds
 from landed._internal.errors import ConfigurationError
 from landed._internal.fingerprint import Json, canonical_json, parse_json
 from landed._internal.signing_keys import SigningKey, check_secret
@@ -140,8 +141,8 @@ class Sink(Protocol):
     """The interface for a custom outbox destination, such as an unsupported message broker.
 
     Two members are optional. ``close()`` is called when the worker stops. ``dedup_window``
-    is how long the destination recognizes a duplicate message, as a ``timedelta`` or seconds. Landed
-    logs any retry that is sent after that window.
+    is how long the destination recognizes a duplicate message, as a ``timedelta`` or seconds, 0 or more.
+    Landed logs any retry that is sent after that window.
     """
 
     def send(self, message: OutgoingMessage, /) -> SendResult | Awaitable[SendResult]:
@@ -186,12 +187,15 @@ class CustomSink:
         self._sink = sink
         self._threads = threads
         self._executor: ThreadPoolExecutor | None = None
+        _ = self.dedup_window_s  # raises now, instead of at the first retry
 
     @property
     def dedup_window_s(self) -> float | None:
         """The seconds for which the destination recognizes a duplicate message, or ``None``."""
         window = getattr(self._sink, "dedup_window", None)
-        return None if window is None else to_seconds(window)
+        if window is None:
+            return None
+        return parse_duration(type(self._sink).__name__, "dedup_window", window).total_seconds()
 
     async def send(self, message: OutgoingMessage) -> SendResult:
         """Send one message with the application's own ``Sink``, and return the result.
@@ -294,6 +298,8 @@ class HttpSink:
                 self._pools, reuse=True, max_response_bytes=_RESPONSE_BYTES_MAX
             ),
             headers={"accept-encoding": "identity"},
+            # A cookie that httpx cannot encode would make every later request fail.
+            cookies=CookieJar(DefaultCookiePolicy(allowed_domains=())),
             timeout=timeout_s,
             trust_env=False,
         )

@@ -577,9 +577,10 @@ def parse_retry_after(headers: Mapping[str, str]) -> float | None:
     """Return the seconds that a ``Retry-After`` header asks for, as a number or as an HTTP date.
 
     A date is compared with the response's ``Date`` header, so that clock skew does not matter.
+    This never raises. A header that cannot be read counts as absent.
     """
-    text = headers.get("retry-after", "")
-    if re.fullmatch(r"\s*[0-9]{1,18}\s*", text):
+    text = headers.get("retry-after", "").strip()
+    if re.fullmatch(r"[0-9]{1,18}", text):
         return float(text)
     until_s = _parse_http_date(text)
     if until_s is None:
@@ -592,5 +593,5 @@ def _parse_http_date(text: str) -> float | None:
     try:
         parsed = parsedate_to_datetime(text)
         return parsed.replace(tzinfo=parsed.tzinfo or UTC).timestamp()
-    except (ValueError, OverflowError):
+    except Exception:  # noqa: BLE001  # Python's parser also raises IndexError and others
         return None
