@@ -22,7 +22,9 @@ from landed.fastapi import install
 from landed.flask import init_app
 from landed.providers import Stripe
 from landed.testing import harness
+from landed.worker.dispatch import dispatcher
 from tests.aggregates.shop import Card, evolve_card, issue
+from tests.support.async_drivers import ASYNC_DRIVERS
 from tests.support.databases import AppDb, on_sqlite
 from tests.support.sample_app import SampleApp, note, notes
 from tests.support.sdk_clients import serve
@@ -56,6 +58,29 @@ async def test_the_harness_runs_a_sync_application_and_raises_handler_errors_in_
     engine.dispose()
     sample_app.sessions.kw["bind"].dispose()
     assert inspect(app_db.engine).has_table("notes")
+
+
+@pytest.mark.parametrize(("app_db", "driver"), ASYNC_DRIVERS, indirect=["app_db"])
+async def test_nothing_uses_the_connection_beside_a_job(app_db: AppDb, driver, monkeypatch):
+    """A lease's renewal or another job would open its savepoint inside the job's own."""
+    monkeypatch.setattr(dispatcher, "_RENEWALS", 10**9)  # as if each job took many seconds
+    sample_app, savepoints = SampleApp(app_db, driver), []
+
+    @sample_app.landed.job(atomic=False, concurrency=2)
+    async def export(number: int) -> None:
+        savepoints.clear()
+        for _ in range(20):
+            async with sample_app.sessions.begin() as db:
+                await db.execute(note(str(number)))
+        assert len(savepoints) == 20
+
+    async with sample_app.sessions.kw["bind"].connect() as conn, conn.begin():
+        event.listen(conn.sync_connection, "savepoint", lambda *_: savepoints.append(1))
+        async with harness(sample_app.landed, conn) as world:
+            async with sample_app.sessions.begin() as db:
+                await export.later_many(db, [(1,), (2,)])
+            await world.settle()
+        assert len((await conn.execute(select(notes))).all()) == 40
 
 
 @pytest.mark.parametrize("hour", [3600, timedelta(hours=1)], ids=["seconds", "timedelta"])

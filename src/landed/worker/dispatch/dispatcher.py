@@ -252,9 +252,15 @@ class QueueRunner(ABC, Generic[T]):
 
     async def run_once(self) -> int:
         """Take one batch of due tasks from the queue, run them, and return how many there were."""
-        async with self._renewing_leases():
+        if self.database.is_shared_connection:
+            # Anything beside a task would open its savepoint inside one of the task's own.
             items = await self.take()
-            await self._run_all(items, notify_nobody)
+            for item in items:
+                await self._run_all([item], notify_nobody)
+        else:
+            async with self._renewing_leases():
+                items = await self.take()
+                await self._run_all(items, notify_nobody)
         if self._abandoned:
             with suppress(StorageError):  # the next call tries again
                 await self._release_abandoned()

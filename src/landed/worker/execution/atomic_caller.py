@@ -173,7 +173,8 @@ class AtomicCaller:
         return must_call
 
     def _start_probe(self, invocation: Invocation) -> None:
-        if invocation.deadline is not None and self._database.is_postgres:
+        has_own_connection = self._database.is_postgres and not self._database.is_shared_connection
+        if invocation.deadline is not None and has_own_connection:
             invocation.probe = asyncio.ensure_future(self._database.read(invocation.is_cut_off))
             invocation.probe.add_done_callback(discard_outcome)
 

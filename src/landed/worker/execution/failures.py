@@ -213,7 +213,8 @@ class FailureRecorder:
                 incident = _build_incident(task, incidents.OVERDUE, TaskFailure(error, None, cause))
                 incidents.open_incident(db, incident)
 
-        await self._database.transact(write)
+        if not self._database.is_shared_connection:  # the function may be using it
+            await self._database.transact(write)
         self._report(task, error)
 
     def record_cut_off(self, db: AppConnection, task: LoadedTask) -> None:
