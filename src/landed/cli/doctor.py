@@ -57,7 +57,6 @@ def _doctor(
     from landed.cli.admin import format_key_counts, keys_needed
     from landed.cli.connections import advise_on_pool_size, count_connections
     from landed.db import migrations
-    from landed.db.journal import advise_on_journal
     from landed.ops.monitoring import invariants
     from landed.ops.triage import unknown_requests
     from landed.ops.triage.incidents import IncidentList
@@ -67,7 +66,7 @@ def _doctor(
     settings = db.read_sync(
         lambda tx: _find_weak_settings(tx.conn) + _find_long_transactions(tx.conn, open_s)
     )
-    remarks = db.read_sync(lambda tx: _find_old_snapshot(tx.conn) + advise_on_journal(tx.conn))
+    remarks = db.read_sync(lambda tx: _advise_on_server(tx.conn))
     stranded: list[StrandedWork] = []
     deploy: list[str] = []
     contracts: dict[str, dict[str, str]] = {}
@@ -145,6 +144,14 @@ def _describe_stranded(work: StrandedWork) -> str:
         f"{waiting} waiting for {work.name}, which is not registered.{due} "
         f"Deploy a release that has it, or {remedy}."
     )
+
+
+def _advise_on_server(conn: Connection) -> list[str]:
+    """Return the remarks about the database that need no application."""
+    from landed.db.journal import advise_on_journal
+    from landed.worker.dispatch.restore_detection import advise_on_failover
+
+    return _find_old_snapshot(conn) + advise_on_journal(conn) + advise_on_failover(conn)
 
 
 def _find_weak_settings(conn: Connection) -> list[str]:

@@ -16,7 +16,8 @@ from typing import Any, Final
 
 import msgspec
 from msgspec import Struct
-from sqlalchemy import ColumnElement, Connection, Text, exists, literal_column, or_, select
+from msgspec.structs import replace
+from sqlalchemy import ColumnElement, Connection, Text, exists, func, literal_column, or_, select
 from sqlalchemy.exc import DBAPIError
 from sqlalchemy.types import TypeEngine
 
@@ -42,6 +43,8 @@ class Restore(Struct, frozen=True, kw_only=True):
     """Whether the restore was detected, and no operator has confirmed it."""
     is_failover: bool = False
     """Whether ``copied_until`` is the time of the last commit that survived."""
+    had_synchronous_standby: bool = False
+    """Whether the failover may have lost nothing. Only an operator can state that."""
 
 
 def decode_restores(stored: str) -> tuple[Restore, ...]:
@@ -71,6 +74,8 @@ class DatabaseIdentity(Struct, frozen=True, kw_only=True):
     cluster: str | None = None
     timeline: str | None = None
     """Changes when a standby is promoted, and at the end of a point-in-time recovery."""
+    has_synchronous_standby: bool = False
+    """It is stored, because a promoted standby may no longer have its primary's setting."""
 
 
 _STARTED: Final = "extract(epoch FROM pg_catalog.pg_postmaster_start_time())"
@@ -86,16 +91,23 @@ _REPLAYED: Final = "extract(epoch FROM pg_catalog.pg_last_xact_replay_timestamp(
 
 
 def read_identity(conn: Connection, stored: DatabaseIdentity) -> DatabaseIdentity:
-    """Return the database's identity. It equals ``stored`` if the server has not changed."""
+    """Return the database's identity. It equals ``stored`` if the server and its setting have not changed."""
     if not is_postgres(conn.dialect):
         return DatabaseIdentity()
     columns = literal_column(_SERVER, Text), literal_column(_OBJECTS, Text)
     server, objects = conn.execute(select(*columns).select_from(lineage)).one()
+    identity = replace(stored, has_synchronous_standby=has_synchronous_standby(conn))
     if (server, objects) == (stored.server, stored.objects):
-        return stored
+        return identity
     cluster = _read_optional(conn, _CLUSTER)
     timeline = _read_optional(conn, _TIMELINE)
-    return DatabaseIdentity(server=server, objects=objects, cluster=cluster, timeline=timeline)
+    return replace(identity, server=server, objects=objects, cluster=cluster, timeline=timeline)
+
+
+def has_synchronous_standby(conn: Connection) -> bool:
+    """Return whether the server's commits wait for a standby."""
+    names = func.pg_catalog.current_setting("synchronous_standby_names")
+    return is_postgres(conn.dialect) and bool(conn.scalar(select(names)))
 
 
 def read_last_streamed_us(conn: Connection) -> int | None:

@@ -8,6 +8,7 @@ import psycopg
 import pytest
 from sqlalchemy import create_engine
 
+from landed.cli.app import run
 from tests.ops.restores.shop import Shop, command, listed_incidents
 from tests.system.log.failover.servers import Server, ground
 
@@ -98,6 +99,32 @@ async def test_effects_resume_after_a_postgres_failover_without_the_restore_comm
         assert incidents == ({} if is_lossless else {"unknown_outcome": 3})
         kinds = [incident["kind"] for incident in listed_incidents(servers.url)]
         assert kinds.count("lost_events") == (not is_lossless)
+
+
+@pytest.mark.parametrize("standby_names", ["", "*"])
+async def test_a_synchronous_standby_names_the_variable(provider, standby_names, capsys):
+    """The promoted server has no standby of its own, so Landed must remember the old primary's."""
+    with ExitStack() as stack:
+        servers = Servers(stack, is_managed=False)
+        servers.new.copy(servers.old)
+        servers.new.start()
+        servers.old.stop()
+        servers.old.start(standby_names=standby_names)
+        async with Shop(servers.url, provider) as shop:
+            await shop.order("a")
+        run(["doctor", "--database", servers.url])
+        texts = [capsys.readouterr().out]
+        orders = "SELECT count(*) FROM orders"
+        servers.new._wait(lambda: servers.new.ask(orders) == 1, "it does not follow")
+        servers.old.crash()
+        servers.new.promote()
+        servers.url = servers.url.replace(str(servers.old.port), str(servers.new.port))
+        async with Shop(servers.url, provider) as shop:
+            await shop.work()
+        incidents = listed_incidents(servers.url)
+    assert {incident["kind"] for incident in incidents} >= {"lost_events", "unknown_outcome"}
+    texts += [incident["description"] for incident in incidents]
+    assert {"LANDED_LOSSLESS_FAILOVER" in text for text in texts} == {bool(standby_names)}
 
 
 async def test_effects_enqueued_between_a_failover_and_its_detection_run_without_manual_review(

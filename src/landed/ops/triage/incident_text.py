@@ -32,6 +32,7 @@ from landed.ops.triage import unknown_requests
 from landed.ops.triage.masking import mask_arguments
 from landed.ops.triage.unknown_requests import REQUEST
 from landed.providers import get_display_name
+from landed.worker.dispatch.restore_detection import LOSSLESS_ADVICE
 from landed.worker.store import pauses, subscriptions
 from landed.worker.store.incidents import NEVER_FINISHES, NO_KEY, OVERDUE, STILL_FAILING
 from landed.worker.store.tasks import TASK, all_tasks
@@ -538,6 +539,7 @@ def format_texts(kind: str, count: int, words: Mapping[str, Any]) -> dict[str, A
         summary = template.summary_many or plural
         description = template.description_many or description
         next_step_text = words.get("next_many", next_step_text)
+    next_step_text += words.get("advice", "")
     return {
         "kind": kind,
         "summary": summary.format(**words),
@@ -571,6 +573,7 @@ def _format_action(
 # --- Subjects of incidents
 
 _WAITING_MAX: Final = 10_000
+_RESTORE_REASONS: Final = (EffectReason.RESTORED, EffectReason.ENQUEUED_AGAIN)
 
 KIND_OF: Final[Mapping[str, str]] = {
     "unknown_outcome": "unknown_outcome",
@@ -672,6 +675,11 @@ class Subjects:
     def _restores(self) -> Sequence[Restore]:
         return read_restores(self._conn)
 
+    def _advise_on_failover(self) -> str:
+        """Return the sentences that end an incident which the last restore has caused."""
+        may_be_needless = self._restores and self._restores[-1].had_synchronous_standby
+        return f" {LOSSLESS_ADVICE}" if may_be_needless else ""
+
     def describe(self, incident: IncidentRow) -> SubjectInfo:
         """Return the display data for the event, effect or job that an incident row is about."""
         kind = KIND_OF.get(incident["kind"], "failing")
@@ -737,6 +745,8 @@ class Subjects:
         attempt = self._attempts.get((effect.effect_id, effect.attempt_no))
         if attempt and attempt.has_traceback and attempt.response_code and not attempt.error:
             words["next"] = words.get("next", "") + _SEE_EXCEPTION.format(id=effect.effect_id)
+        if effect.reason in _RESTORE_REASONS or kind in ("lost_retry", "unknown_after_restore"):
+            words["advice"] = self._advise_on_failover()
         return SubjectInfo(kind, self.about(effect), words, error, request_rows)
 
     def _read_traceback(self, effect: EffectView) -> str:
@@ -753,7 +763,7 @@ class Subjects:
             at = datetime.fromtimestamp(attempt.started_at // 1_000_000, UTC)
             if attempt.request:
                 arguments = if_readable(effect.payload)
-                request = mask_arguments(attempt.request, arguments, effect.effect_key)
+                request = mask_arguments(attempt.request, arguments, effect.effect_key or "")
                 rows.append(("Request", request))
             rows.append(("Attempt began", f"{at:%Y-%m-%d %H:%M:%S} UTC"))
         return [*rows, ("Idempotency key", str(effect.sent_key))]
@@ -825,6 +835,8 @@ class Subjects:
         words = {"detail": incident["description"]}
         if kind == "database_restored":
             words["command"] = "landed restore --app MODULE:APP --reason TEXT"
+        if kind == "lost_events":
+            words["advice"] = self._advise_on_failover()
         details = describe_backlog(self._conn, name) if kind == "stopped" else ()
         return SubjectInfo(kind, name, words, details=details)
 

@@ -44,6 +44,10 @@ _FIX: Final = (
     "No effects are sent until you run `landed restore`. If no committed transaction was lost, as "
     "after an upgrade or a move, run `landed restore --nothing-lost`."
 )
+LOSSLESS_ADVICE: Final = (
+    "PostgreSQL has a synchronous standby. If only such a standby can be promoted, set "
+    "LANDED_LOSSLESS_FAILOVER=1 in every process, so that a failover opens no incidents."
+)
 _LOG: Final = logging.getLogger("landed")
 
 
@@ -59,6 +63,7 @@ class _Loss(NamedTuple):
     evidence: str
     streamed_us: int | None = None
     """For a failover, the time of the last commit that reached the new primary."""
+    had_synchronous_standby: bool = False
 
 
 def lock_row(db: AppConnection) -> Row[Any]:
@@ -147,6 +152,12 @@ def check_at_startup(db: AppConnection, *, is_detecting: bool) -> None:
         _LOG.error("The database was restored from a backup. %s", _FIX)
 
 
+def advise_on_failover(conn: Connection) -> list[str]:
+    """Return a remark if the server's failovers may be lossless, and this process does not know it."""
+    is_stated = environment_flag("LANDED_LOSSLESS_FAILOVER")
+    return [LOSSLESS_ADVICE] if not is_stated and lineage.has_synchronous_standby(conn) else []
+
+
 def _find_loss(
     conn: Connection,
     stored: DatabaseIdentity,
@@ -169,7 +180,8 @@ def _find_loss(
         if streamed_us is not None and now_us - streamed_us <= FAILOVER_US:
             if environment_flag("LANDED_LOSSLESS_FAILOVER") and not is_behind:
                 return None
-            return _Loss("A standby was promoted", streamed_us)
+            had_standby = stored.has_synchronous_standby or current.has_synchronous_standby
+            return _Loss("A standby was promoted", streamed_us, had_standby and not is_behind)
         if streamed_us is not None or differs("timeline"):
             return _Loss("PostgreSQL is on a new timeline, as after a point-in-time recovery")
     if is_behind:
@@ -214,7 +226,12 @@ def _record_restore(
         copied_until=loss.streamed_us or copied_until,
         now_us=now_us,
     )
-    restore = msgspec.structs.replace(restore, is_pending=not is_failover, is_failover=is_failover)
+    restore = msgspec.structs.replace(
+        restore,
+        is_pending=not is_failover,
+        is_failover=is_failover,
+        had_synchronous_standby=loss.had_synchronous_standby,
+    )
     store_restores(db, [*lineage.decode_restores(row.restores), restore])
     if is_failover:
         _LOG.warning(
