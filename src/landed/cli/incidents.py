@@ -211,6 +211,14 @@ def resolve(
         int | None,
         typer.Option(min=1, help="Do nothing unless the incident has exactly this many subjects."),
     ] = None,
+    as_of: Annotated[
+        int | None,
+        typer.Option(
+            metavar="VERSION",
+            min=0,
+            help="Leave out subjects that joined later. `incidents list` prints the value.",
+        ),
+    ] = None,
     result: Annotated[
         str | None,
         typer.Option(metavar="JSON", help="With mark-succeeded: the value that `done` receives."),
@@ -226,6 +234,7 @@ def resolve(
     """Resolve an incident, or one of its subjects.
 
     An incident's id resolves all of its subjects. A subject, such as order/77, resolves only that one.
+    The commands that `incidents list` prints have --as-of, so they apply only to what was listed.
 
     Every resolution is audited with its actor. All but safe retries need --reason. A decision about an
     unknown outcome also needs --approver or --no-approver. "lookup" asks the provider for the outcome now.
@@ -261,11 +270,11 @@ def resolve(
             "--first applies only to `retry`. Remove the option, or run `landed incidents "
             "resolve ID retry --first`."
         )
-    has_decision_options = approver or no_approver or expect_count
+    has_decision_options = approver or no_approver or expect_count or as_of is not None
     if has_decision_options and (db is None or resolution is Resolution.LOOKUP):
         raise ConfigurationError(
-            "--approver, --no-approver and --expect-count do not apply to this resolution. "
-            "Remove them."
+            "--approver, --no-approver, --expect-count and --as-of do not apply to this "
+            "resolution. Remove them."
         )
     if db is not None and resolution is Resolution.LOOKUP:
         return _look_up(db, action, subject)
@@ -304,7 +313,8 @@ def resolve(
         reason=action.reason,
         actor=action.actor,
         key=key,
-        seen_us=incident["version"],
+        seen_us=incident["version"] if as_of is None else as_of,
+        seen_count=incident["count"],
         approver=approver,
         no_approver=no_approver,
         subject=None if subject == incident["id"] or incident["count"] == 1 else subject,
@@ -511,8 +521,9 @@ def _format_incident(incident: Json) -> list[str]:
     _, queue_option, queue_path = incident["command"].partition(" --queue ")
     target = queue_option + queue_path + TARGET.get()
     name = incident["name"] if incident["name"].isprintable() else incident["id"]
+    is_id = name == incident["id"]
     commands = [
-        (resolve_command(name, option, PROGRAM.get()) + target, option["label"])
+        (resolve_command(name, option, PROGRAM.get(), is_id=is_id) + target, option["label"])
         for option in incident["actions"]
     ]
     width = max((len(text) for text, _ in commands), default=0)

@@ -388,6 +388,7 @@ class Dashboard:
                         actor=actor,
                         key=key,
                         seen_us=int(body["version"]),
+                        seen_count=int(body["shown"]) if "shown" in body else None,
                         expected_count=int(body["count"]) if "count" in body else None,
                         approver=check_text("approver", body.get("approver", "")) or None,
                         no_approver=body.get("no_approver") is True,

@@ -81,6 +81,24 @@ def test_resolving_an_incident_applies_once_when_the_page_retries_after_lost_res
     assert (len(keys), len(set(keys))) == (5, 1)
 
 
+def test_a_card_shows_its_payload_only_for_a_reason(shop: Shop, visit: Visit) -> None:
+    shop.ask(76)
+    page = visit(shop.url)
+    incident = card(page, "order/76")
+    press(incident, "Show payload…")
+    press(incident, "Show payload")
+    expect(incident).to_contain_text("Enter a short reason")
+    page.keyboard.type("ticket 7")
+    page.keyboard.press("Enter")
+    expect(incident.locator(".payload")).to_contain_text("76")
+    check_open_to_all(page)
+    press(incident, "Mark as succeeded")
+    incident.get_by_label("How did you verify this?").fill("seen in the portal")
+    page.get_by_label("Decide without an approver").check()
+    press(incident, "Mark as succeeded")
+    expect(incident.locator(".payload")).to_have_count(0)
+
+
 def test_an_incident_can_be_resolved_by_keyboard_alone(shop: Shop, visit: Visit) -> None:
     """Guards against a focus that is lost when buttons change, and a way back that is not there."""
     shop.ask(79)
@@ -114,7 +132,7 @@ def test_the_dashboard_lists_a_devices_rejected_event_and_lets_an_operator_retry
     expect(incident).to_contain_text("ann resumed it")
     shop.till.sell()  # it syncs, and the log still rejects the sale
     expect(incident).to_contain_text("It failed again.")
-    expect(card(visit(f"{shop.url}?find=5521"), "till-4/1")).to_be_visible()
+    expect(card(visit(f"{shop.url}?find=till-4/1"), "till-4/1")).to_be_visible()
     shop.till.is_refused = False
     press(incident, "Retry")
     expect(incident).to_contain_text("ann resumed it")

@@ -120,7 +120,7 @@ function promptForReason(card, { action }, element) {
   // The decision is about the incident as it is now, and not about items that join it while the operator types.
   const { version, count, actions } = card.incident;
   const option = actions.find((one) => one.action === action);
-  const seen = option.needs_approver ? { version, count } : { version };
+  const seen = option.needs_approver ? { version, count } : { version, shown: count };
   const row = element.parentElement;
   const buttons = [...row.children];
   const field = h("input", { name: "reason", required: true, maxlength: 500, autocomplete: "off" });
@@ -143,7 +143,7 @@ function promptForReason(card, { action }, element) {
 }
 
 async function resolve(card, option, reason = "", approval = {}) {
-  const response = await post(`${LANDED}api/incidents/${card.incident.id}`, { action: option.action, reason, version: card.incident.version, ...approval });
+  const response = await post(`${LANDED}api/incidents/${card.incident.id}`, { action: option.action, reason, version: card.incident.version, shown: card.incident.count, ...approval });
   if (response.incident) {
     if (reason) card.mode = null; // closes the form
     draw(card, response.incident);

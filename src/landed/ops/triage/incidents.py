@@ -305,23 +305,59 @@ class Decision(NamedTuple):
         return {**document, "resolution": past_tense(self.action, self.of), "reason": reason}
 
 
-def resolve_command(name: str, option: Json, program: str = "landed") -> str:
-    """Return the command line that applies one of an incident's resolutions."""
+def covers_unseen(subject_kind: str, action: str) -> bool:
+    """Return whether an action also applies to subjects that joined after the operator saw the incident.
+
+    Only the retry of a task does, because it is safe to repeat. A queue or a database has no such subjects.
+    """
+    if subject_kind == TASK:
+        return action in ("retry", "retry-first")
+    return subject_kind not in (EFFECT, RECEIPT, unknown_requests.REQUEST)
+
+
+def resolve_command(
+    name: str, option: Json, program: str = "landed", *, is_id: bool = False
+) -> str:
+    """Return the command line that applies one of an incident's resolutions.
+
+    ``is_id`` means that ``name`` is the incident's id, which covers whatever has joined it by then.
+    """
+    as_of = f" --as-of {option['as_of']}" if is_id and "as_of" in option else ""
     reason = ' --reason "…"' if option.get("prompt") else ""
     approver = " --approver NAME" if option.get("needs_approver") else ""
     response = " --status 200 --body JSON" if option["action"] == "respond" else ""
     resolution = RESOLUTIONS[option["action"]] + response
-    return f"{program} incidents resolve {name} {resolution}{reason}{approver}"
+    return f"{program} incidents resolve {name} {resolution}{as_of}{reason}{approver}"
 
 
-def format_incident(id: str, since: int, count: int, subject: SubjectInfo, *, now_us: int) -> Json:
-    """Return an incident as JSON, without its timeline."""
+class Members(NamedTuple):
+    """The kind of an incident's subjects, and the time in microseconds at which the newest one joined."""
+
+    kind: str
+    newest_us: int
+
+
+def format_incident(
+    id: str,
+    since: int,
+    count: int,
+    subject: SubjectInfo,
+    *,
+    now_us: int,
+    members: Members | None = None,
+) -> Json:
+    """Return an incident as JSON, without its timeline. Pass ``members`` if more subjects can join it."""
     texts = format_texts(subject.kind, count, subject.words)
     first = next(iter(texts["actions"]), None)
     is_named = count == 1 and " " not in subject.about and not subject.words.get("is_unnamed")
+    for option in texts["actions"]:
+        if members and not covers_unseen(members.kind, option["action"]):
+            option["as_of"] = members.newest_us
     name = shlex.quote(subject.about) if is_named else id
     options = f" {subject.words['options']}" if "options" in subject.words else ""
-    command = resolve_command(name, first) if first else "landed worker MODULE:APP"
+    command = (
+        resolve_command(name, first, is_id=not is_named) if first else "landed worker MODULE:APP"
+    )
     many = subject.words.get("many", "events")
     return {
         "id": id,
@@ -522,9 +558,7 @@ class IncidentList:
         timelines = load_timelines(self.db, find_related(self.db.conn, text))
         causes = self._causes(timelines, is_narrow=True)
         others = [
-            self._format_derived(derived)
-            for derived in self._derived
-            if text in (derived.info.about, *dict(derived.info.details).values())
+            self._format_derived(derived) for derived in self._derived if text == derived.info.about
         ]
         others += filter(None, map(self.get_open, self._requests_named(text, is_narrow=True)))
         return [
@@ -617,6 +651,7 @@ class IncidentList:
             select(
                 incidents.c.cause,
                 since.label("since"),
+                func.max(incidents.c.opened_at).label("newest"),
                 func.count().label("size"),
                 func.sum(case((incidents.c.state == "retrying", 1), else_=0)).label("running"),
                 func.count(incidents.c.decision_id).label("decided"),
@@ -666,7 +701,10 @@ class IncidentList:
             is_typical = sample["state"] == "open" and _may_be_sent(subject)
             if size > 1 and sample["subject_kind"] == EFFECT and not is_typical:
                 subject = self._representative(row.cause) or subject
-            formatted = format_incident(row.cause, row.since, size, subject, now_us=self.now_us)
+            members = Members(sample["subject_kind"], row.newest)
+            formatted = format_incident(
+                row.cause, row.since, size, subject, now_us=self.now_us, members=members
+            )
             formatted["retries_itself"] = sample["kind"] in SELF_RETRYING
             if names := first_names.get(row.cause):
                 more = f" and {size - len(names):,} more" if size > len(names) else ""

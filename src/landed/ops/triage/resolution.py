@@ -47,7 +47,7 @@ from landed.ops.timeline import find_subjects, tenants_of
 from landed.ops.triage import effect_actions, unknown_requests
 from landed.ops.triage.effect_actions import EffectToChange
 from landed.ops.triage.incident_text import PAST_TENSE, format_iso_time, past_tense
-from landed.ops.triage.incidents import VERB, ExternalIncidents, IncidentList, Json
+from landed.ops.triage.incidents import VERB, ExternalIncidents, IncidentList, Json, covers_unseen
 from landed.outbox.sinks import Delivered, OutgoingMessage, SendResult
 from landed.worker.definitions.registry import Registry
 from landed.worker.runtime import Runtime
@@ -66,10 +66,6 @@ from landed.worker.store.pauses import parse_scope
 
 WHY_CHARS_MIN: Final = 3
 REASON_MISSING: Final = "Enter a short reason. It is stored in the audit log with your name."
-_NEED_REVIEW: Final = (
-    *("discard", "reject", "mark-failed", "mark-failed-only", "mark-succeeded"),
-    *("accept", "accept-both", "keep-first", "release-key", "respond"),
-)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -84,8 +80,10 @@ class ResolutionRequest:
     seen_us: int
     """The incident's ``version`` that the operator saw.
 
-    Subjects added later are not discarded or marked.
+    The decision leaves out the subjects that were added later. See ``covers_unseen``.
     """
+    seen_count: int | None = None
+    """The number of subjects that the operator saw. One may have been uncommitted at ``seen_us``."""
     approver: str | None = None
     """The second operator, for a decision about an unknown outcome."""
     no_approver: bool = False
@@ -342,18 +340,15 @@ def _lock_rows(conn: Connection, id: str) -> Sequence[RowMapping]:
 def _select_rows(rows: Sequence[RowMapping], request: ResolutionRequest) -> Sequence[RowMapping]:
     """Select the rows of an incident, one per affected item, that an operator's action applies to.
 
-    ``retry-first`` selects only the oldest. Actions that discard items, set their outcome or choose
-    a payload skip the rows that were added after the operator viewed the incident.
+    Those are the rows that the operator has seen. ``retry-first`` selects only the oldest of them.
     """
-    open_rows = [row for row in rows if row["state"] == "open"]
-    if request.action == "retry-first":
-        return open_rows[:1]
-    if request.action in _NEED_REVIEW:
-        reviewed_rows = [row for row in open_rows if row["opened_at"] <= request.seen_us]
-        if open_rows and not reviewed_rows:
+    selected_rows = [row for row in rows if row["state"] == "open"]
+    if selected_rows and not covers_unseen(rows[0]["subject_kind"], request.action):
+        selected_rows = [row for row in selected_rows if row["opened_at"] <= request.seen_us]
+        seen_ids = {row["subject_id"] for row in rows if row["opened_at"] <= request.seen_us}
+        if not selected_rows or len(seen_ids) > (request.seen_count or len(seen_ids)):
             raise ActionRejectedError("The incident has changed since you saw it. Review it again.")
-        return reviewed_rows
-    return open_rows
+    return selected_rows[:1] if request.action == "retry-first" else selected_rows
 
 
 def _conflict_message(incident_list: IncidentList, id: str, request: ResolutionRequest) -> str:

@@ -115,6 +115,11 @@ def open_incident(db: AppConnection, incident: NewIncident) -> bool:
                 "state": "open",
                 "description": statement.excluded.description,
                 "cause": statement.excluded.cause,
+                # In another group, it is a member that no operator has seen yet.
+                "opened_at": case(
+                    (incidents.c.cause == statement.excluded.cause, incidents.c.opened_at),
+                    else_=statement.excluded.opened_at,
+                ),
             },
             where=incidents.c.state == "retrying",
         ).returning(incidents.c.incident_id)

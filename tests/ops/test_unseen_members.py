@@ -1,0 +1,94 @@
+"""An operator's action applies only to the members of an incident that the operator saw."""
+
+import asyncio
+import shlex
+import sys
+from types import SimpleNamespace
+
+import pytest
+from sqlalchemy import update
+
+from landed.cli.app import run
+from tests.effects.test_next_step import Shop
+from tests.support.databases import on_sqlite
+from tests.support.internals import incidents
+
+
+class Bank(Shop):
+    def __init__(self, db):
+        super().__init__(db)
+        self.charge = self.effect()
+
+    async def reject(self, *orders, status=404):
+        """Let the provider reject a charge of each order, and return the group that they join."""
+        for order in orders:
+            self.statuses[f"/charge/{order}/0"] = status
+            self.enqueue(self.charge, order)
+        await self.work()
+        return (await self.incidents())[-1]
+
+    def recover(self):
+        self.statuses.clear()
+        self.requested.clear()
+
+    def charged(self):
+        return sorted(int(request.url.path.split("/")[2]) for request in self.requested)
+
+
+@pytest.mark.parametrize(("action", "charged"), [("retry", [1, 2]), ("retry-first", [1])])
+async def test_a_retry_leaves_out_a_later_member(app_db, action, charged):
+    async with Bank(app_db) as bank:
+        seen = await bank.reject(1, 2)
+        await bank.reject(3)
+        bank.recover()
+        assert await bank.resolve(seen, action, shown=2) == 200
+        assert bank.charged() == charged
+
+
+@on_sqlite
+async def test_a_retry_of_the_oldest_sends_nothing_if_only_later_members_are_left(app_db):
+    async with Bank(app_db) as bank:
+        seen = await bank.reject(1, 2)
+        await bank.reject(3, 4)
+        assert await bank.resolve(seen, "accept") == 200
+        bank.recover()
+        assert (await bank.resolve(seen, "retry-first"), bank.charged()) == (409, [])
+
+
+async def test_a_retry_leaves_out_a_member_that_came_from_another_group(app_db):
+    async with Bank(app_db) as bank:
+        other = await bank.reject(3, status=400)
+        seen = await bank.reject(1, 2)
+        bank.statuses["/charge/3/0"] = 404
+        await bank.resolve(other, "retry")
+        assert [card["count"] for card in await bank.incidents()] == [3]
+        bank.recover()
+        assert (await bank.resolve(seen, "retry"), bank.charged()) == (200, [1, 2])
+
+
+@on_sqlite
+async def test_a_retry_is_rejected_if_a_member_was_uncommitted_when_the_card_was_read(app_db):
+    async with Bank(app_db) as bank:
+        seen = await bank.reject(1, 2)
+        await bank.reject(3)
+        app_db.transact(
+            lambda conn: conn.execute(update(incidents).values(opened_at=seen["version"]))
+        )
+        bank.recover()
+        assert (await bank.resolve(seen, "retry", shown=2), bank.charged()) == (409, [])
+
+
+@on_sqlite
+async def test_a_printed_command_leaves_out_a_later_member(app_db, capsys, monkeypatch):
+    bank = Bank(app_db)
+    monkeypatch.setitem(sys.modules, "listed_bank", SimpleNamespace(landed=bank.landed))
+    async with bank:
+        await bank.reject(1, 2)
+        await asyncio.to_thread(run, ["incidents", "list", "--app", "listed_bank:landed"])
+        (line,) = [line for line in capsys.readouterr().out.splitlines() if "Retry all 2" in line]
+        await bank.reject(3)
+        bank.recover()
+        _, *arguments = shlex.split(line.removesuffix("Retry all 2"))
+        assert await asyncio.to_thread(run, arguments) == 0
+        await bank.work()
+        assert bank.charged() == [1, 2]
