@@ -97,7 +97,8 @@ class Landed:
             A ``timedelta`` or seconds, from 0 to 1 day.
         unknown_after: The time after which a request under ``once`` that has not ended is reported as
             unknown. If it responds later, the report is withdrawn. Only a route with
-            ``on_unknown="retry"`` can start again in between. A ``timedelta`` or seconds, from 0 to 1 day.
+            ``on_unknown="retry"`` can start again in between. It is also how long a process keeps trying to
+            store a response while the database is unavailable. A ``timedelta`` or seconds, from 0 to 1 day.
         auto_migrate: Create missing tables on first use. With ``False``, run ``landed migrate
             --database URL`` before you start the application.
         response_ttl: How long stored responses are retained, as a ``timedelta`` or seconds, 0 or more.

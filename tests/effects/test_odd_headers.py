@@ -55,12 +55,18 @@ def provider():
     "client",
     [
         "sync",
-        *(pytest.param(name, marks=pytest.mark.slow) for name in ("async", "requests", "httpx")),
+        *(
+            pytest.param(name, marks=pytest.mark.slow)
+            for name in ("async", "aiohttp", "requests", "httpx")
+        ),
     ],
 )
 async def test_an_effect_has_the_outcome_of_its_status(app_db, provider, client):
     url, received = provider
-    shop, bank = SampleApp(app_db), Api("bank", url)
+    shop, bank = (
+        SampleApp(app_db),
+        Api("bank", url, http="aiohttp" if client == "aiohttp" else "httpx"),
+    )
     via = bank.record(requests.Session() if client == "requests" else httpx.HTTPTransport())
 
     def write(api, path: str):
@@ -73,7 +79,7 @@ async def test_an_effect_has_the_outcome_of_its_status(app_db, provider, client)
     async def write_async(api, path: str):
         await api.post(path)
 
-    function = write_async if client == "async" else write
+    function = write_async if client in ("async", "aiohttp") else write
     charge = shop.landed.effect(bank, key="{path}", via=via, fail_on=402)(function)
     paths = [f"/{status}/{number}" for status in (200, 402) for number in range(len(HEADERS))]
     with closing(via):
