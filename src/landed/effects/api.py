@@ -59,6 +59,13 @@ class Api:
         idempotency_ttl: How long the API deduplicates by ``Idempotency-Key``, as a ``timedelta`` or
             seconds, at least five minutes. Unknown outcomes are retried within this time.
             Without it they become incidents.
+        checks_key_first: Declare that the API looks at the idempotency key before anything that can
+            change between attempts, such as stock or a balance, and repeats its first response. While
+            the key is remembered, an expected refusal of a retry is then final, although an earlier
+            outcome was unknown. A 401, 403, 404, 407, 409, 425 or 429 counts only if the function
+            recognizes its body, with ``Rejected`` or a function in ``fail_on``. Requires
+            ``idempotency_ttl``. The running release's value also applies to effects that are already
+            enqueued. If it is wrong, ``done`` can receive ``False`` for a write that was executed.
         read_only: Paths or glob patterns where a POST changes nothing, such as ``"/oauth/token"``.
             For boto3, names of operations, such as ``"GetQueueUrl"``.
         rate_limit: Attempts and lookups per second across all workers, more than 0. Up to one
@@ -93,6 +100,7 @@ class Api:
         *,
         headers: Mapping[str, str] | Callable[[], Mapping[str, str]] | None = None,
         idempotency_ttl: timedelta | float | None = None,
+        checks_key_first: bool = False,
         read_only: Sequence[str] = (),
         rate_limit: float | None = None,
         concurrency: int | None = None,
@@ -128,6 +136,22 @@ class Api:
         """
         if idempotency_ttl is not None:
             self.contract = _add_idempotency(name, self.contract, idempotency_ttl)
+        if checks_key_first and idempotency_ttl is None:
+            raise ConfigurationError(
+                f"Api {name}: checks_key_first=True holds only while the API remembers a key, but "
+                "this API has no idempotency_ttl. Set idempotency_ttl, or remove checks_key_first."
+            )
+        if checks_key_first and not self.contract.is_response_final_for_all:
+            raise ConfigurationError(
+                f"Api {name}: checks_key_first=True needs an API that repeats its first response, but "
+                'the contract has same_key="deduplicates_without_result". Remove one of them.'
+            )
+        # Not in the stored contract: only what the API does at the time of the retry matters.
+        self.checks_key_first = checks_key_first
+        """Whether an expected refusal also covers the earlier requests with its key.
+
+        :meta private:
+        """
         self.contract = apply_limits(name, self.contract, rate_limit, concurrency)
         if not self.contract.statuses.success and not self.contract.statuses.accepted:
             raise ConfigurationError(
@@ -273,6 +297,16 @@ class Api:
         return not self.url or (
             self.serves(url) and url.scheme in ("https", parse_url(self.url).scheme)
         )
+
+    def follows_key_check(self, refusal: bytes | BaseException) -> bool:
+        """Return whether the API is known to give a refusal only after it has looked at the key.
+
+        ``refusal`` is the response's body, or the exception of a client that is not recorded.
+
+        :meta private:
+        """
+        del refusal
+        return False
 
     def check_function(self, name: str, function: Callable[..., Any], *, is_async: bool) -> None:
         """Raise ``ConfigurationError`` at startup if an effect function cannot work with this API.

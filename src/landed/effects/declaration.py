@@ -132,6 +132,7 @@ class OutcomeDeclaration:
         self._check_statuses(api)
         self.expected_statuses = frozenset(map(str, api.expected_statuses | self._fail_statuses))
         self._is_fail_on_class = isinstance(fail_on, type | tuple)
+        self.has_predicate = callable(fail_on) and not self._is_fail_on_class
         self._retry_on = [self._compile("retry_on", retry_on, may_be_lost=on_unknown == "retry")]
         self._fail_on = self._compile("fail_on", fail_on, may_be_lost=False)
         self._is_smtp = isinstance(api, Smtp)

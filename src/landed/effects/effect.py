@@ -842,6 +842,7 @@ class Effect(TaskDefinition[Result], Generic[P]):
             recorder,
             effect,
             is_declared=is_declared,
+            has_predicate=self._declaration.has_predicate,
             expected_statuses=self._declaration.expected_statuses,
         )
 

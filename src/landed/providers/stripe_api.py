@@ -17,6 +17,7 @@ from landed._internal.config import clean_credential
 from landed._internal.errors import ConfigurationError
 from landed._internal.packages import is_older_than
 from landed.effects.api import Api, apply_limits
+from landed.effects.call.sdk_errors import iter_causes
 from landed.effects.network.sdk_recording import is_generated_key
 from landed.effects.network.transport import ACCEPT_ENCODING, BufferingTransport, ConnectionPools
 from landed.effects.rules.contracts import (
@@ -44,6 +45,31 @@ _CONTRACT: Final = Contract(
         in_flight=(409,),
     ),
 )
+_EXECUTION_ERRORS: Final = frozenset(
+    {
+        "account_closed",
+        "balance_insufficient",
+        "bank_account_restricted",
+        "bank_account_unusable",
+        "capture_charge_authorization_expired",
+        "charge_disputed",
+        "charge_exceeds_source_limit",
+        "charge_exceeds_transaction_limit",
+        "charge_expired_for_capture",
+        "instant_payouts_limit_exceeded",
+        "insufficient_funds",
+        "payouts_limit_exceeded",
+        "payouts_not_allowed",
+        "refund_disputed_payment",
+        "transfers_not_allowed",
+    }
+)
+"""The codes of docs.stripe.com/error-codes that report why money could not be moved.
+
+Stripe validates most parameters before it looks at the key, and executes a request after that
+(docs.stripe.com/error-low-level). It does not publish the stage of each code. So those about a parameter
+are left out, and so are those that describe a duplicate, such as ``charge_already_refunded``.
+"""
 
 
 class StripeApi(Api):
@@ -82,6 +108,22 @@ class StripeApi(Api):
         """Return whether a URL belongs to Stripe or to the configured API URL."""
         return url.host.endswith(".stripe.com") or super().serves(url)
 
+    def follows_key_check(self, refusal: bytes | BaseException) -> bool:
+        """Return whether an error is replayed, or arises only after Stripe has begun to execute a request."""
+        if isinstance(refusal, bytes):
+            return _is_execution_error(refusal)
+        error: Any
+        for error in iter_causes(refusal):
+            if getattr(error, "http_status", None):  # a stripe.StripeError
+                headers = getattr(error, "headers", None) or {}
+                lowercase = {name.lower(): value for name, value in headers.items()}
+                return (
+                    error.http_status == 402
+                    or lowercase.get("idempotent-replayed") == "true"
+                    or _is_execution_error(getattr(error, "http_body", None) or "")
+                )
+        return False
+
     def check_function(self, name: str, function: Callable[..., Any], *, is_async: bool) -> None:
         """Raise ``ConfigurationError`` if an effect uses the Stripe SDK but the SDK is missing."""
         super().check_function(name, function, is_async=is_async)
@@ -116,6 +158,13 @@ class StripeApi(Api):
             http_client=_define_adapter()(client),
             max_network_retries=0,
         )
+
+
+def _is_execution_error(body: bytes | str) -> bool:
+    try:
+        return json.loads(body)["error"]["code"] in _EXECUTION_ERRORS
+    except (ValueError, LookupError, TypeError, RecursionError):  # a proxy may send anything
+        return False
 
 
 class StripeEvents:

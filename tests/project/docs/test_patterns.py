@@ -37,6 +37,8 @@ class Providers:
             self._keys[name].add(request.headers["idempotency-key"])
         if status == LOST:
             raise httpx.ReadError("reset")
+        if isinstance(status, str):
+            return httpx.Response(409, json={"code": status})
         return httpx.Response(status, json={})
 
     @property
@@ -47,7 +49,9 @@ class Providers:
 @pytest.mark.parametrize(
     ("responses", "state", "executed"),
     [
-        ({"reservations": [409]}, "sold_out", []),
+        ({"reservations": ["sold_out"]}, "sold_out", []),
+        ({"reservations": [503, "sold_out"]}, "sold_out", []),
+        ({"reservations": [LOST, "in_progress", 200]}, "paid", ["reservations", "charges"]),
         ({}, "paid", ["reservations", "charges"]),
         ({"charges": [LOST, 200]}, "paid", ["reservations", "charges"]),
         ({"charges": [402]}, "declined", ["reservations", "releases"]),

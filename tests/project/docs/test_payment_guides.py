@@ -65,7 +65,9 @@ async def test_each_recipe_retries_a_lost_response_with_its_key_and_reports_a_de
     ]
     if provider == "PayPal":
         for issue, succeeded in ("PAYER_CANNOT_PAY", False), ("ORDER_ALREADY_CAPTURED", None):
-            scripts.append(([httpx.Response(422, json={"details": [{"issue": issue}]})], succeeded))
+            for first in ([], [httpx.Response(503)]):
+                refusal = httpx.Response(422, json={"details": [{"issue": issue}]})
+                scripts.append(([*first, refusal], succeeded))
 
     def respond(request):
         if request.url.path == "/v1/oauth2/token":

@@ -64,6 +64,7 @@ from landed.effects.rules.states import (
 )
 from landed.effects.rules.transitions import may_have_forgotten_key
 from landed.effects.store.records import EffectView
+from landed.effects.store.restores import may_have_had_another_key
 
 if TYPE_CHECKING:
     from stripe import StripeClient
@@ -626,6 +627,7 @@ def conclude_attempt(
     effect: EffectView,
     *,
     is_declared: bool,
+    has_predicate: bool,
     expected_statuses: frozenset[str],
     declared: NotSent | RejectedByApi | None = None,
     return_value: Any,
@@ -639,6 +641,7 @@ def conclude_attempt(
         recorder: The HTTP requests that the function made.
         effect: The effect's row from when the attempt began.
         is_declared: Whether the application set ``on_unknown``.
+        has_predicate: Whether ``fail_on`` is a function.
         expected_statuses: The status codes that the application treats as business refusals.
         declared: The meaning of ``error`` according to ``retry_on`` and ``fail_on``.
         return_value: The function's return value.
@@ -661,14 +664,19 @@ def conclude_attempt(
     is_read_outage = _is_ended_by_outage(read, error, return_value, needs_status=needs_status)
     expects_write = not (is_found or is_read_outage)
     statuses = [*map(status_of_error, iter_causes(error)), status_of(return_value)]
+    refusal: bytes | BaseException | None = error
+    if sends:
+        last = sends[-1].outcome
+        refusal = last.result if isinstance(last, RejectedByApi) else None
     outcome = classify_attempt(
         ObservedAttempt(
             contract=contract,
             number=recorder.attempt_no,
             follows_unknown=first_unknown is not None and first_unknown < recorder.attempt_no,
-            is_key_forgotten=may_have_forgotten_key(
-                effect.history, contract, at_us=effect.last_started_at or 0
-            ),
+            is_key_forgotten=may_have_had_another_key(effect)
+            or may_have_forgotten_key(effect.history, contract, at_us=effect.last_started_at or 0),
+            checks_key_first=recorder.api.checks_key_first,
+            follows_key_check=refusal is not None and recorder.api.follows_key_check(refusal),
             is_declared=is_declared,
             sends=sends,
             blocked=recorder.blocked,
@@ -682,6 +690,7 @@ def conclude_attempt(
             is_claim_chained=is_chained and isinstance(error, Rejected),
             has_later_read=recorder.last_read is not None,
             declared=declared,
+            has_predicate=has_predicate,
             expected_statuses=expected_statuses,
             is_lost=has_lost_response(error),
             is_network_error=is_network_error(error),

@@ -25,6 +25,8 @@ from landed.effects.rules.states import (
 EXECUTED: Final = (Success, Accepted)
 NOT_EXECUTED: Final = (NotSent, NotExecuted)
 UNKNOWN: Final = (Ambiguous, InFlight, KeyConflict)
+_VAGUE_STATUSES: Final = (401, 403, 404, 407, 409, 425, 429)
+"""A proxy, or an earlier request that is still in progress, can cause these."""
 
 
 class Send(NamedTuple):
@@ -46,6 +48,8 @@ class ObservedAttempt:
         number: The attempt number, from 1.
         follows_unknown: An earlier attempt may have been executed.
         is_key_forgotten: The API may no longer know the idempotency key of that attempt.
+        checks_key_first: The application declares that the API looks at the key before anything else.
+        follows_key_check: The API gives this attempt's refusal only after it has looked at the key.
         is_declared: The application set ``on_unknown``, so the write may not be recorded.
         sends: The result of each recorded write request, in order.
         blocked: The reason why the ``api`` client blocked a write, or ``""``.
@@ -58,6 +62,7 @@ class ObservedAttempt:
         is_claim_chained: ``Rejected`` was raised while handling another exception.
         has_later_read: The last request was a read, so a claim may not describe the write.
         declared: The meaning of the exception according to ``retry_on`` and ``fail_on``.
+        has_predicate: ``fail_on`` is a function, so it can read the body of a response.
         expected_statuses: The status codes that the application treats as business refusals.
         is_lost: The exception or one of its causes reports a lost response.
         is_network_error: It reports any failed connection or error response.
@@ -70,6 +75,8 @@ class ObservedAttempt:
     number: int = 1
     follows_unknown: bool = False
     is_key_forgotten: bool = False
+    checks_key_first: bool = False
+    follows_key_check: bool = False
     is_declared: bool = False
     sends: tuple[Send, ...] = ()
     blocked: str = ""
@@ -82,6 +89,7 @@ class ObservedAttempt:
     is_claim_chained: bool = False
     has_later_read: bool = False
     declared: NotSent | RejectedByApi | None = None
+    has_predicate: bool = False
     expected_statuses: frozenset[str] = frozenset()
     is_lost: bool = False
     is_network_error: bool = False
@@ -200,15 +208,40 @@ def _account_for_earlier_sends(attempt: ObservedAttempt, send: Send) -> AttemptO
             return Ambiguous(detail) if is_repeat else outcome
         if attempt.is_keyed and (code == "402" or send.is_replay):
             return outcome
+        if attempt.is_keyed and _proves_key_unused(attempt, code):
+            return outcome
         if attempt.is_keyed and code == "409":
             return InFlight(code="409")
     detail = f"the repeat was rejected ({code}), but an earlier send may have been executed"
+    if is_repeat:  # an attempt's row has only its last response
+        first = next(one for one, *_ in attempt.sends if isinstance(one, UNKNOWN + EXECUTED))
+        detail += f" (it got status {first.code})" if first.code else " (it got no response)"
     return Ambiguous(
         detail,
         code,
         halt=EffectReason.REJECTED_REPEAT,
         is_expected_rejection=attempt.expects_rejection(code),
     )
+
+
+def _proves_key_unused(attempt: ObservedAttempt, code: str) -> bool:
+    """Return whether the API would have repeated a success instead of giving this refusal (row 6)."""
+    if not attempt.contract.is_response_final_for_all:
+        return False
+    if attempt.follows_key_check:
+        return True
+    if not (attempt.checks_key_first and attempt.expects_rejection(code)):
+        return False
+    is_matched = isinstance(attempt.declared, RejectedByApi)
+    if not attempt.sends and (attempt.has_later_read or not is_matched):
+        return False  # the function may have refused by itself, before its write
+    status = int(code) if attempt.sends else attempt.error_status
+    if status is not None and status not in _VAGUE_STATUSES:
+        return True
+    is_recognized = isinstance(attempt.claim, RejectedByApi) or (
+        is_matched and attempt.has_predicate
+    )
+    return is_recognized and not attempt.has_later_read
 
 
 def _refine_rejection(outcome: RejectedByApi, attempt: ObservedAttempt) -> AttemptOutcome:

@@ -88,6 +88,18 @@ def may_have_lost_retry(effect: EffectView, restores: Sequence[Restore]) -> bool
     return is_retryable and suspicion_of(effect, restores) is not None
 
 
+def may_have_had_another_key(effect: EffectView) -> bool:
+    """Return whether an effect's unknown attempt is that of a lost twin, whose key is not known.
+
+    A refusal under the present key says nothing about that twin. ``recheck`` dates such an attempt no
+    later than the time at which the effect was due, and a real attempt starts after that time.
+    """
+    has_epoch = effect.pinned_key is not None and not effect.has_stable_key
+    due_us = max(effect.created_at, effect.not_before or 0)
+    is_lost = effect.first_started_at is not None and effect.first_started_at <= due_us
+    return has_epoch and is_lost and effect.first_unknown_attempt == 1
+
+
 def pinned_key_of(effect: EffectView, restores: Sequence[Restore]) -> UUID | None:
     """Return the value for an effect's ``pinned_key`` column when its first attempt starts."""
     if effect.pinned_key is not None or effect.attempt_no > 0:

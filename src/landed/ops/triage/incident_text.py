@@ -158,6 +158,11 @@ _LOST_RETRY: Final = (
     "The database was restored from a backup. No attempt in the backup succeeded, but a retry after "
     "the backup may have. Check at {api} before you decide."
 )
+_KEY_FIRST: Final = (
+    " If {api} looks at the idempotency key before anything else, declare checks_key_first=True on its "
+    "Api. An expected refusal then needs no operator. For a status that a proxy or a request in progress "
+    "can cause, such as 404 or 409, the function must also recognize the body and raise Rejected."
+)
 _STOPPED: Final = "Automatic retries have stopped, but nothing is lost. Fix the error, then retry."
 _CONTINUING: Final = (
     "Landed keeps retrying for three days, and closes this incident when that succeeds."
@@ -231,8 +236,8 @@ KINDS: Final[Mapping[str, IncidentText]] = {
         _RESOLVE,
     ),
     "rejected_repeat": IncidentText(
-        "was rejected after a lost response",
-        "{api} rejected the retry, possibly because the first request was executed. Check there.",
+        "was rejected after an unknown outcome",
+        "{api} rejected the retry, possibly because an earlier request was executed. Check there.",
         _RESOLVE,
     ),
     "unknown_after_retries": IncidentText(
@@ -534,16 +539,21 @@ def format_texts(kind: str, count: int, words: Mapping[str, Any]) -> dict[str, A
     )
     summary = template.summary
     description = template.description
+    cause = words.get("cause", "")
     next_step_text = words.get("next", "")
     if is_many:
         plural = " ".join(_PLURALS.get(word, word) for word in summary.split())
         summary = template.summary_many or plural
         description = template.description_many or description
+        cause = words.get("cause_many", cause)
         next_step_text = words.get("next_many", next_step_text)
     return {
         "kind": kind,
         "summary": summary.format(**words),
-        "description": words.get("cause", "") + description.format(**words) + next_step_text,
+        "description": cause
+        + description.format(**words)
+        + words.get("advice", "")
+        + next_step_text,
         "actions": [
             _format_action(option, words, is_many=is_many)
             | ({} if option.confirmation else approval)
@@ -737,7 +747,27 @@ class Subjects:
         attempt = self._attempts.get((effect.effect_id, effect.attempt_no))
         if attempt and attempt.has_traceback and attempt.response_code and not attempt.error:
             words["next"] = words.get("next", "") + _SEE_EXCEPTION.format(id=effect.effect_id)
+        if kind in ("rejected_repeat", "unknown_outcome"):
+            words |= self._explain_refused_repeat(kind, effect)
         return SubjectInfo(kind, self.about(effect), words, error, [*values, *request_rows])
+
+    def _explain_refused_repeat(self, kind: str, effect: EffectView) -> dict[str, str]:
+        """Return the words that say what preceded a refused retry, and which declaration makes it final."""
+        first = self._attempts.get((effect.effect_id, effect.first_unknown_attempt))
+        last = self._attempts.get((effect.effect_id, effect.attempt_no))
+        if first is None or last is None:
+            return {}
+        words = {}
+        if first is not last:
+            words = {"cause": f"Attempt {first.attempt_no} {_describe_unknown(first)}. "}
+        if kind == "unknown_outcome":  # a 409 is retried, because it can mean "still in progress"
+            if first is last or (last.outcome, last.response_code) != ("in_flight", "409"):
+                return {}
+            words["cause"] += "The last retry got status 409. "
+        words["cause_many"] = ""  # the members of a group can differ in this
+        if effect.api != "stripe":  # it checks most parameters before the key
+            words["advice"] = _KEY_FIRST.format(api=get_display_name(effect.api))
+        return words
 
     def _read_traceback(self, effect: EffectView) -> str:
         query = select(attempts.c.traceback).where(
@@ -966,6 +996,17 @@ def _describe_failure(attempt: Row[Any]) -> str | None:
     if code in (None, DEFERRED) or attempt.outcome == "success":
         return None
     return f"the API responded with status {code}" if code.isdecimal() else f"refused: {code}"
+
+
+def _describe_unknown(attempt: Row[Any]) -> str:
+    """Return what left an attempt's outcome unknown, as in "got status 503"."""
+    if attempt.outcome == "abandoned":
+        return "was interrupted, or lost in a restore"
+    if attempt.response_code:
+        return f"got status {attempt.response_code}"
+    if attempt.request:
+        return "got no response"
+    return f"failed ({attempt.error})" if attempt.error else "failed"
 
 
 def describe_backlog(conn: Connection, scope: str) -> Sequence[tuple[str, str]]:

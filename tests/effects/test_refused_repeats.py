@@ -1,0 +1,332 @@
+"""A refusal that follows an unknown outcome, with and without ``checks_key_first``."""
+
+import itertools
+from pathlib import Path
+
+import httpx
+import pytest
+import stripe
+from sqlalchemy import update
+from sqlalchemy.orm import Session
+
+from landed import Api, ConfigurationError, Rejected, Result
+from landed.effects import Contract, KeySupport
+from landed.idempotency.contract import Capabilities, describe_capabilities
+from landed.providers import Stripe, stripe_api
+from tests.effects.test_next_step import DAY, Shop
+from tests.support.databases import on_sqlite
+from tests.support.internals import effects
+
+DECLARED = {"idempotency_ttl": DAY, "checks_key_first": True}
+VAGUE = (401, 403, 404, 407, 409, 425, 429)
+
+
+async def attempt_twice(shop, effect, *arguments):
+    """Run one effect at a time, because many failures in a row would open the circuit breaker."""
+    shop.enqueue(effect, *arguments)
+    await shop.retry(2)
+
+
+def script(shop, *responses):
+    """Give each key these responses in order, and then the last one. ``None`` is a lost response."""
+
+    def respond(request):
+        if request.method == "GET":
+            return httpx.Response(200, json={"code": "sold_out"})
+        key = request.headers["idempotency-key"]
+        count = sum(sent.headers.get("idempotency-key") == key for sent in shop.requested)
+        status = responses[min(count, len(responses)) - 1]
+        if status is None:
+            raise httpx.ReadError("lost")
+        if status == "from the path":
+            status = int(request.url.path[1:])
+        return httpx.Response(status, json={"code": "sold_out"})
+
+    shop.responses = respond
+
+
+def outcomes(shop):
+    return {result.key: result.succeeded for result in shop.results}
+
+
+def add_effect(shop, function, **options):
+    effect = shop.landed.effect(shop.api, key="{order}", **options)(function)
+
+    @effect.done
+    def record(result: Result, db: Session):
+        shop.results.append(result)
+
+    return effect
+
+
+def is_sold_out(error):
+    return error.response.json()["code"] == "sold_out"
+
+
+def return_it(response, api):
+    return response
+
+
+def raise_status(response, api):
+    response.raise_for_status()
+
+
+def raise_rejected(response, api):
+    if not response.is_success and response.status_code != 503:
+        raise Rejected(response.json()["code"])
+    response.raise_for_status()
+
+
+def read_again(response, api):
+    raise Rejected(api.get("/stock").json()["code"])
+
+
+STATUSES = (404, 409, 422)
+REACTIONS = {
+    # What the function does with the response, its fail_on, and the statuses that are then final.
+    "status": (return_it, STATUSES, {422}),
+    "raised status": (raise_status, STATUSES, {422}),
+    "class": (raise_status, httpx.HTTPStatusError, {422}),
+    "predicate": (
+        raise_status,
+        lambda e: e.response.status_code < 500 and is_sold_out(e),
+        {*STATUSES},
+    ),
+    "Rejected": (raise_rejected, None, {*STATUSES}),
+    "Rejected after a read": (read_again, None, {422}),
+    "unexpected": (return_it, None, set()),
+}
+
+
+@on_sqlite
+@pytest.mark.slow
+@pytest.mark.parametrize("is_declared", [True, False], ids=["declared", "default"])
+@pytest.mark.parametrize("client", ["api", "via", "api.key"])
+async def test_a_refused_repeat_is_final_only_with_proof(app_db, client, is_declared):
+    """Each reaction meets each status after a 503. The order's number is the status."""
+    shop = Shop(app_db, idempotency_ttl=DAY, checks_key_first=is_declared)
+    script(shop, 503, "from the path")
+    transport, options = shop.api.transport, {}
+    if client == "via":
+        transport = options["via"] = shop.api.record(transport, strict=True)
+    sdk = httpx.Client(base_url=shop.api.url, transport=transport)
+
+    def define(react):
+        def write(api, order: int, reaction: str):
+            if client == "api":
+                return react(api.post(f"/{order}"), api)
+            headers = {"idempotency-key": api.key} if client == "api.key" else {}
+            return react(sdk.post(f"/{order}", headers=headers), api)
+
+        return write
+
+    defined = {
+        name: add_effect(shop, define(react), name=f"write{number}", fail_on=fail_on, **options)
+        for number, (name, (react, fail_on, _)) in enumerate(REACTIONS.items())
+        # Without a record of the 503, Landed would believe this function's first rejection.
+        if client != "api.key" or react is not read_again
+    }
+    expected = set()
+    async with shop:
+        for name, status in itertools.product(defined, STATUSES):
+            await attempt_twice(shop, defined[name], status, name)
+            is_seen = client != "api.key" or name not in ("status", "Rejected")
+            if is_declared and is_seen and status in REACTIONS[name][2]:
+                expected.add((name, status, False))
+    assert len(shop.requested) >= 2 * len(defined) * len(STATUSES)
+    received = {(one.arguments["reaction"], int(one.key), one.succeeded) for one in shop.results}
+    assert received == expected
+
+
+@on_sqlite
+async def test_no_bare_vague_status_is_final(app_db):
+    shop = Shop(app_db, **DECLARED)
+    script(shop, None, "from the path")
+
+    async def write(api, order: int):
+        return await api.post(f"/{order}")
+
+    effect = add_effect(shop, write, fail_on=(*VAGUE, 410))
+    async with shop:
+        for status in (*VAGUE, 410):
+            await attempt_twice(shop, effect, status)
+    assert len(shop.requested) >= 2 * (len(VAGUE) + 1)
+    assert outcomes(shop) == {"410": False}
+
+
+@on_sqlite
+async def test_a_refusal_before_the_write_is_not_final(app_db):
+    """The function checks the stock, which its own first request may have used up."""
+    shop = Shop(app_db, **DECLARED)
+    script(shop, None)
+
+    async def write(api, order: int):
+        headers = {"idempotency-key": api.key}
+        if shop.requested:
+            raise Rejected("sold_out")
+        return await api.post("/", headers=headers)
+
+    effect = add_effect(shop, write)
+    async with shop:
+        shop.enqueue(effect, 7)
+        await shop.retry(2)
+    assert ([one["kind"] for one in app_db.incidents()], shop.results) == (["rejected_repeat"], [])
+
+
+@on_sqlite
+async def test_a_refusal_after_the_key_has_expired_is_not_final(app_db):
+    shop = Shop(app_db, **DECLARED)
+    script(shop, None, 422)
+    effect = shop.effect(fail_on=422, on_unknown="retry", has_done=True)
+    async with shop:
+        shop.enqueue(effect, 7)
+        await shop.work()
+        app_db.transact(lambda conn: conn.execute(update(effects).values(key_known_since=1)))
+        await shop.retry()
+    assert ([one["kind"] for one in app_db.incidents()], shop.results) == (["rejected_repeat"], [])
+
+
+@on_sqlite
+@pytest.mark.parametrize(
+    ("before", "after", "expected"),
+    [
+        ({"idempotency_ttl": DAY}, DECLARED, {"7": False}),
+        (DECLARED, {"idempotency_ttl": DAY}, {}),
+        ({}, DECLARED, {}),  # the provider was not known to remember the first request's key
+    ],
+    ids=["added", "removed", "added with the ttl"],
+)
+async def test_the_running_release_decides(app_db, before, after, expected):
+    old, new = Shop(app_db, **before), Shop(app_db, **after)
+    first, _ = (shop.effect(fail_on=422, on_unknown="retry", has_done=True) for shop in (old, new))
+    script(old, 503)
+    script(new, 422)
+    async with old:
+        old.enqueue(first, 7)
+        await old.work()
+    async with new:
+        await new.retry()
+    assert (len(new.requested), outcomes(new)) == (1, expected)
+
+
+def test_the_declaration_is_neither_stored_nor_published():
+    """So an older release reads the same contract, and no service under ``landed.run`` declares it."""
+    assert Api("acme", **DECLARED).contract == Api("acme", idempotency_ttl=DAY).contract
+    document = describe_capabilities(Capabilities(key_retention=DAY))
+    published = Contract.from_document(document, source="a service")
+    assert not Api("acme", contract=published, idempotency_ttl=DAY).checks_key_first
+
+
+def test_the_declaration_needs_a_replayed_response():
+    with pytest.raises(ConfigurationError, match="Set idempotency_ttl"):
+        Api("acme", checks_key_first=True)
+    refusing = Contract(key=KeySupport(same_key="deduplicates_without_result"))
+    with pytest.raises(ConfigurationError, match="deduplicates_without_result"):
+        Api("acme", contract=refusing, **DECLARED)
+
+
+@on_sqlite
+@pytest.mark.parametrize(
+    ("responses", "beginning"),
+    [
+        ((503, 422), "Attempt 1 got status 503. acme rejected the retry"),
+        ((None, 422), "Attempt 1 got no response. acme rejected the retry"),
+        ((503, 409), "Attempt 1 got status 503. The last retry got status 409."),
+    ],
+)
+async def test_the_incident_names_the_first_failure_and_the_declaration(
+    app_db, responses, beginning
+):
+    shop = Shop(app_db, idempotency_ttl=DAY)
+    script(shop, *responses)
+    effect = shop.effect(fail_on=(409, 422), has_done=True)
+    async with shop:
+        shop.enqueue(effect, 7)
+        for _ in range(20):
+            if not app_db.incidents():
+                await shop.retry()
+        (incident,) = await shop.incidents()
+    assert incident["description"].lower().startswith(beginning.lower())
+    assert "checks_key_first=True" in incident["description"]
+    assert "lost" not in incident["summary"] + incident["description"]
+
+
+@on_sqlite
+async def test_the_incident_of_a_repeat_within_an_attempt_names_the_first_status(app_db):
+    shop = Shop(app_db, idempotency_ttl=DAY)
+    script(shop, 503, 422)
+
+    async def write(api, order: int):
+        await api.post("/")
+        return await api.post("/")
+
+    effect = add_effect(shop, write, fail_on=422)
+    async with shop:
+        shop.enqueue(effect, 7)
+        await shop.work()
+        (incident,) = await shop.incidents()
+    assert "status 503" in incident["error"]["text"]
+
+
+STRIPE_REFUSALS = {
+    # The status, the body, whether it is replayed, and whether it is final.
+    "listed": (400, {"error": {"code": "balance_insufficient"}}, False, True),
+    "declined": (402, {"error": {"code": "card_declined", "type": "card_error"}}, False, True),
+    "replayed": (400, {"error": {"code": "parameter_missing"}}, True, True),
+    "parameter": (400, {"error": {"code": "parameter_missing"}}, False, False),
+    "duplicate": (400, {"error": {"code": "charge_already_refunded"}}, False, False),
+    "changed": (400, {"error": {"type": "idempotency_error"}}, False, False),
+    "odd code": (400, {"error": {"code": ["balance_insufficient"]}}, False, False),
+    "proxy": (400, "balance_insufficient", False, False),
+}
+
+
+@on_sqlite
+@pytest.mark.parametrize("client", ["api.stripe", "api.key", "unexpected"])
+async def test_stripe_refusals_are_final_by_their_code(app_db, client):
+    """What the function expects decides only whether a final refusal is held."""
+    shop, seen = Shop(app_db), set()
+    shop.api = Stripe.api("sk_test_x")
+
+    def respond(request):
+        name = request.content.decode().removeprefix("charge=").replace("+", " ")
+        if name not in seen:
+            seen.add(name)
+            return httpx.Response(503, json={"error": {}})
+        status, body, is_replayed, _ = STRIPE_REFUSALS[name]
+        headers = {"Idempotent-Replayed": "true"} if is_replayed else {}
+        return httpx.Response(status, json=body, headers=headers)
+
+    shop.api.transport = httpx.MockTransport(respond)
+
+    class Network(stripe.HTTPClient):
+        name = "test"
+
+        def request(self, method, url, headers, post_data=None, **_):
+            response = respond(httpx.Request(method, url, content=post_data))
+            return response.content, response.status_code, dict(response.headers)
+
+    sdk = stripe.StripeClient("sk_test_x", http_client=Network(), max_network_retries=0)
+
+    def refund(api, order: str):
+        if client == "api.key":
+            return sdk.v1.refunds.create({"charge": order}, {"idempotency_key": api.key})
+        return api.stripe.v1.refunds.create({"charge": order})
+
+    fail_on = None if client == "unexpected" else lambda error: error.http_status < 500
+    effect = add_effect(shop, refund, fail_on=fail_on)
+    async with shop:
+        for name in STRIPE_REFUSALS:
+            await attempt_twice(shop, effect, name)
+        states = {name: (await effect.get(name)).state for name in STRIPE_REFUSALS}
+        descriptions = [incident["description"] for incident in await shop.incidents()]
+    final = {name for name, (*_, is_final) in STRIPE_REFUSALS.items() if is_final}
+    assert states == {name: "rejected" if name in final else "unknown" for name in STRIPE_REFUSALS}
+    assert outcomes(shop) == dict.fromkeys({"declined"} if fail_on is None else final, False)
+    assert descriptions
+    assert "checks_key_first" not in "".join(descriptions)
+
+
+def test_the_reference_lists_stripes_codes():
+    page = (Path(__file__).parents[2] / "docs/reference/outcomes.md").read_text()
+    assert [code for code in stripe_api._EXECUTION_ERRORS if f"`{code}`" not in page] == []
