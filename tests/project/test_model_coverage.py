@@ -147,7 +147,7 @@ def test_the_random_scenario_generator_produces_every_step_type_that_it_defines(
 
 
 def test_the_random_scenario_generator_lists_every_operator_action() -> None:
-    about_requests = {"release-key", "respond"}  # the model has no route with `once`
+    about_requests = {"release-key", "respond"}  # no request of the model needs an operator
     assert {*ACTIONS, *about_requests} == {*PAST_TENSE, *get_args(Verb)}
 
 

@@ -19,6 +19,7 @@ from tests.simulation.shop.scenario import (
     Fail,
     Function,
     Operate,
+    Order,
     Replay,
     Restore,
     Scenario,
@@ -191,6 +192,29 @@ def test_every_action_on_held_rejections_works_after_the_retry_of_the_oldest_has
         scenario = Scenario(app, (*held, *restore, *actions))
         with open_database("sqlite") as database:
             assert run(scenario, database).violations == [], scenario
+
+
+@pytest.mark.parametrize("is_async", [False, True], ids=["Flask", "FastAPI"])
+def test_a_route_with_once_outlasts_an_outage(is_async: bool) -> None:
+    steps = Order(1), Order(2, has_started=False)
+    with open_database("sqlite") as database:
+        history = run(Scenario(App(is_async=is_async, has_route=True), steps), database)
+    assert (history.violations, len(history.find("retried_order"))) == ([], 2)
+
+
+@pytest.mark.parametrize("fault", ["sold_out", "reject"])
+def test_a_refusal_says_nothing_about_a_lost_twin(fault: str) -> None:
+    """After a restore, a job enqueues its effect again, which then has another key."""
+    effect = Function("e1", {"on_unknown": "retry"}, api="bank", reads_body="Rejected")
+    app = App(
+        (effect, Function("d1"), Function("j2", then=("e1",))),
+        {"bank": {"idempotency_ttl": 3600, "checks_key_first": True}},
+    )
+    steps = Enqueue("j2", after=2), BackUp(), Wait(15), Fail("bank", fault), Restore(), Wait(15)
+    with open_database("sqlite") as database:
+        history = run(Scenario(app, steps), database)
+    assert [len(history.find(verb)) for verb in ("executed", "rejected")] == [1, 1]
+    assert history.violations == []
 
 
 def test_the_oracle_detects_a_call_that_joins_a_discarded_job() -> None:

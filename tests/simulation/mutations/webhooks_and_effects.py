@@ -11,7 +11,7 @@ from landed._internal.fingerprint import keyed_digest
 from landed.cli import doctor
 from landed.db.commit_guard import CommitGuard
 from landed.effects import enqueuing
-from landed.effects.call import invocation
+from landed.effects.call import client, invocation
 from landed.effects.loops import attempt_runner
 from landed.effects.loops.attempt_runner import AttemptRunner
 from landed.effects.loops.reconciler import Reconciler
@@ -19,6 +19,7 @@ from landed.effects.rules import outcomes, transitions
 from landed.effects.rules.states import Ambiguous, NotExecuted, TombstoneWritten
 from landed.effects.rules.transitions import TABLE, EffectTrigger
 from landed.effects.store import attempts, lookups, next_step, ordering, records, state_changes
+from landed.idempotency.pending_writes import PendingWrites
 from landed.idempotency.records import KeyClaim
 from landed.inbox import broker, catch_up, classification, provider, receipts, signatures, source
 from landed.inbox.classification import IgnoredEvent, QuarantinedEvent
@@ -547,6 +548,36 @@ def every_rejection_is_expected(swap: Swap) -> None:
 @_rule("A status in fail_on reaches done", "it is held", "unexpected_rejection_is_held")
 def listed_status_is_unexpected(swap: Swap) -> None:
     swap(outcomes.ObservedAttempt, "expects_rejection", lambda self, code: code == "402")
+
+
+@_rule("With checks_key_first, a refusal is final", "it stays unknown", "proven_refusal_is_final")
+def declaration_is_ignored(swap: Swap) -> None:
+    swap(outcomes, "_proves_key_unused", lambda attempt, code: False)
+
+
+@_rule("By default, a refused repeat stays unknown", "it is final", "outcome_is_true")
+def declaration_is_assumed(swap: Swap) -> None:
+    swap.edit(outcomes._proves_key_unused, "attempt.checks_key_first and ", "")
+
+
+@_rule("A bare 404 or 409 proves nothing about a repeat", "it is final", "outcome_is_true")
+def vague_status_is_proof(swap: Swap) -> None:
+    swap(outcomes, "_VAGUE_STATUSES", ())
+
+
+@_rule("A refusal says nothing about a twin with another key", "it is final", "outcome_is_true")
+def lost_twin_is_ignored(swap: Swap) -> None:
+    swap(client, "may_have_had_another_key", lambda effect: False)
+
+
+@_rule("A response is stored after an outage", "it is dropped", "request_outlasts_an_outage")
+def pending_response_is_dropped(swap: Swap) -> None:
+    swap.edit(PendingWrites._enqueue, "BYTES_MAX if", "0 if")
+
+
+@_rule("An unused key is released after an outage", "it is kept", "request_outlasts_an_outage")
+def pending_release_is_dropped(swap: Swap) -> None:
+    swap.edit(PendingWrites._enqueue, "BYTES_MAX // 4", "0")
 
 
 @_rule("Later done calls wait behind a held rejection", "they overtake it", "order_is_kept")

@@ -30,6 +30,7 @@ from landed import (
     Landed,
     NotFound,
     ReceivedEvent,
+    Rejected,
     Result,
     Tenants,
     Tombstoned,
@@ -37,9 +38,10 @@ from landed import (
 from landed.effects import Contract, Fence
 from tests.simulation.shop.history import History, Work
 from tests.simulation.shop.machine import Machine
+from tests.simulation.shop.route import Route
 from tests.simulation.shop.scenario import App, Function
 from tests.simulation.shop.senders import item_of
-from tests.simulation.shop.world import FINAL_AFTER_S, LONG_TASK_S, World
+from tests.simulation.shop.world import FINAL_AFTER_S, LONG_TASK_S, REFUSALS, World
 from tests.support.keyed import request_key
 
 _ENCRYPTION_KEY: Final = base64.b64encode(b"k" * 32).decode()
@@ -172,6 +174,7 @@ class Shop:
             self.landed.around(self._faulty_hook)
         if app.is_ordinary:
             self.landed.on_incident(self._page)
+        self.route = Route(self.landed, app, machine, history) if app.has_route else None
 
     def _faulty_hook(self, _attempt: object) -> Iterator[None]:
         if self.app.hook == "enter":
@@ -481,12 +484,21 @@ class Shop:
         tests_errors = options.get("fail_on") is True
         if tests_errors:
             options["fail_on"] = lambda e: _status(e) in (402, 410)
+        lists_statuses = isinstance(options.get("fail_on"), int | tuple) and not tests_errors
+        expects_sold_out = bool(function.reads_body) or options.get("fail_on") == REFUSALS
+        if function.reads_body == "predicate":
+            options["fail_on"] = lambda e: bool(_status(e)) and _is_sold_out(e.response)
+        checks_key_first = self.app.apis.get(function.api, {}).get("checks_key_first")
 
         def client(api: Any) -> Any:
             if not function.uses_sdk:
                 return api
             kind = httpx.Client if function.is_sync else httpx.AsyncClient
-            return kind(base_url="https://post", transport=transport, trust_env=False)
+            return kind(
+                base_url=f"https://{(function.api or 'post')[:4]}",
+                transport=transport,
+                trust_env=False,
+            )
 
         def write(api: Any, item: str, *_: Any) -> Calls:
             work = _work(function.id, item)
@@ -495,13 +507,20 @@ class Shop:
             body = {
                 "work": work,
                 "is_long": fault == "long",
-                "expects_404": "fail_on" in options and not tests_errors,
+                "expects_404": lists_statuses,
+                "expects_sold_out": expects_sold_out,
                 "key": api.key if function.uses_sdk else None,
                 "may_repeat": function.options.get("on_unknown") == "retry",
                 "timeout_s": function.options.get("timeout", 30),
             }
             response = yield client(api).post("/write", json=body)
-            if tests_errors:
+            if checks_key_first and expects_sold_out and _is_sold_out(response):
+                is_vague = response.status_code == 409 and not function.reads_body
+                host = self._machine.host.name
+                self._history.record_stored("refused", work, is_vague=is_vague, host=host)
+            if function.reads_body == "Rejected" and _is_sold_out(response):
+                raise Rejected("sold_out")
+            if tests_errors or function.reads_body == "predicate":
                 response.raise_for_status()
             if response.is_success:
                 self._history.record_stored("returned", work, host=self._machine.host.name)
@@ -532,6 +551,10 @@ class Shop:
 
 def _status(error: Exception) -> int | None:
     return error.response.status_code if isinstance(error, httpx.HTTPStatusError) else None
+
+
+def _is_sold_out(response: httpx.Response) -> bool:
+    return b"sold_out" in response.content
 
 
 def moment(seconds: float) -> datetime:

@@ -10,6 +10,7 @@ from dataclasses import replace
 from random import Random
 from typing import Any, Final
 
+from tests.simulation.shop.outages import add_database_outage, add_refused_repeats
 from tests.simulation.shop.routine import add_routine_events, create_ordinary_day
 from tests.simulation.shop.scenario import (
     App,
@@ -68,8 +69,10 @@ def generate(seed: int) -> Scenario:
     rng = Random(f"routine 78889 {seed}")
     draw = rng.random()
     if draw < 0.1:
-        return create_ordinary_day(scenario, rng)
-    return add_routine_events(scenario, rng) if draw < 0.4 else scenario
+        scenario = create_ordinary_day(scenario, rng)
+    elif draw < 0.4:
+        scenario = add_routine_events(scenario, rng)
+    return add_database_outage(add_refused_repeats(scenario))
 
 
 def _add_batches(scenario: Scenario) -> Scenario:
@@ -251,7 +254,8 @@ def apply(app: App, step: Deploy) -> App | None:
         is_orphan = function.kind == "done" and not app.get(function.id.replace("d", "e"))
         return None if is_orphan or app.get(function.id) else repair(app.with_function(function))
     if step.change == "contract":
-        options = {k: v for k, v in app.apis[step.function].items() if k != "idempotency_ttl"}
+        declarations = ("idempotency_ttl", "checks_key_first")
+        options = {k: v for k, v in app.apis[step.function].items() if k not in declarations}
         return replace(app, apis={**app.apis, step.function: options | step.value})
     if (old := app.get(step.function)) is None:
         return None

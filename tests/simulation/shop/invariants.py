@@ -12,12 +12,14 @@ from typing import Any, Final
 
 from tests.simulation.shop.deployment import Deployment
 from tests.simulation.shop.history import Fact, Work
-from tests.simulation.shop.world import TRANSIT_S
+from tests.simulation.shop.scenario import Order
+from tests.simulation.shop.world import KEY_TTL_S, TRANSIT_S
 
 INVARIANTS: Final = {
     "only_committed_work_runs": "Work runs only if its transaction committed, and as its tenant",
     "only_authentic_events_are_accepted": "A webhook is acknowledged if, and only if, it is signed",
     "request_commits_once": "An idempotent function commits at most once per key",
+    "request_outlasts_an_outage": "After a short outage of the database, a retry under `once` gets the route's response, and no incident opens",
     "task_commits_once": "A handler, job or done function commits once, plus once per replay",
     "no_call_is_dropped": "A committed `later` never joins work that another cause left unexecuted",
     "pending_job_is_unique": "A debounced call creates no job while one with its arguments is delayed",
@@ -26,6 +28,7 @@ INVARIANTS: Final = {
     "message_keeps_its_id": "A message has one id, also after a replay",
     "outcome_is_true": "A reported outcome and its value are those of the provider",
     "response_is_not_discarded": "A success that an effect's function returned becomes its result",
+    "proven_refusal_is_final": "With `checks_key_first`, an expected refusal ends its effect while the key is remembered",
     "nothing_begins_out_of_time": "No attempt begins before a delay, or after a cancel or deadline",
     "paused_work_does_not_begin": "No attempt begins from two seconds after a pause until its end",
     "limits_are_kept": "All workers together keep to each `concurrency` and `rate_limit`",
@@ -72,6 +75,8 @@ _UNKNOWN_KINDS: Final = (
 _IN_FLIGHT_S: Final = 0.1
 """An attempt that has begun reaches the provider within this time."""
 _DAY_S: Final = 86_400
+_KEY_MARGIN_S: Final = 90
+"""Landed does not rely on a key for this long before it expires: a minute, and an attempt's timeout."""
 
 Incidents = list[dict[str, Any]]
 
@@ -135,6 +140,16 @@ class Oracle:
     def _request_commits_once(self) -> Iterator[str]:
         counts = Counter((fact.work, fact.key) for fact in self._find("requested"))
         yield from (f"{key} committed {count} times" for key, count in counts.items() if count > 1)
+
+    def _request_outlasts_an_outage(self) -> Iterator[str]:
+        retries = self._find("retried_order")
+        for retry in retries:
+            bodies = [{"order": f.number} for f in self._find("requested") if f.key == retry.key]
+            if retry.status != 200 or retry.body not in bodies:
+                yield f"the route returned {bodies}, but: {retry}"
+        orders = [fact for fact in self._find("step") if isinstance(fact.step, Order)]
+        if len(retries) == len(orders):  # otherwise a process has died
+            yield from (f"a request {fact.summary}" for fact in self._find("shown_request")[:1])
 
     def _causes(self, work: Work, *, with_lost: bool = False) -> int:
         """Return how many separate jobs or messages the application has requested, or notices have come."""
@@ -302,6 +317,25 @@ class Oracle:
                 and not self._is_decided(fact.work)
             ):
                 yield f"{fact.work} returned a success, and is {later[0].state}"
+
+    def _proven_refusal_is_final(self) -> Iterator[str]:
+        if self._find("restored"):  # the key may be another, or older than it seems
+            return
+        for fact in self._find("refused"):
+            ended = [f for f in self._find("ended") if f.host == fact.host]
+            if fact.is_vague or self._was_frozen(fact) or (ended and ended[0].at_s < fact.at_s + 5):
+                continue
+            if fact.at_s > self._first("enqueued", fact.work).at_s + KEY_TTL_S - _KEY_MARGIN_S:
+                continue
+            later = [
+                f
+                for verb in ("sent", "shown")
+                for f in self._find(verb, fact.work)
+                if f.at_s > fact.at_s + _IN_FLIGHT_S
+            ]
+            for one in later:
+                if one.verb == "sent" or one.kind in _UNKNOWN_KINDS:
+                    yield f"{fact.work} was refused as expected, but then: {one}"
 
     def _is_decided(self, work: Work) -> bool:
         return any(self._find(verb, work) for verb in ("discarded", "misjudged"))

@@ -12,6 +12,7 @@ import contextvars
 import os
 import random
 import selectors
+import sqlite3
 import threading
 import time
 from collections.abc import Awaitable, Callable, Coroutine, Iterator
@@ -82,6 +83,8 @@ class Machine(SimLoop):
 
     Attributes:
         before_statement: Called before each SQL statement.
+        outage_until_s: Every statement of every process fails until this time.
+        outage_at_insert_s: The length of an outage that begins when an urgent ``INSERT`` has committed.
         writes: The number of statements that may have changed a row.
     """
 
@@ -91,6 +94,8 @@ class Machine(SimLoop):
         self.before_statement: Callable[[], None] = lambda: None
         self.writes = 0
         self.frozen_until_s = 0.0
+        self.outage_until_s = 0.0
+        self.outage_at_insert_s = 0.0
         self._rng = self.stream("machine")
         self._starting = 0
         self._hub = getcurrent()
@@ -272,6 +277,16 @@ class Machine(SimLoop):
     def _execute(self, real: Any, dialect: Any, cursor: Any, statement: str, *rest: Any) -> Any:
         self.check_alive()
         self.before_statement()
+        if self.outage_at_insert_s and is_urgent.get() and "INSERT" in statement:
+            real(dialect, cursor, statement, *rest)
+            cursor.fetchall()
+            cursor.connection.commit()
+            self.outage_until_s, self.outage_at_insert_s = self.now_s() + self.outage_at_insert_s, 0
+        if self.now_s() < self.outage_until_s:
+            error = dialect.loaded_dbapi.OperationalError("the database is away")
+            if isinstance(error, sqlite3.Error):
+                error.sqlite_errorname = "SQLITE_IOERR"
+            raise error
         if statement.startswith(_WRITES) and (host := self.host) is not None:
             self.writes += 1
             host.has_written = True

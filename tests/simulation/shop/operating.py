@@ -104,6 +104,8 @@ class Operator:
         """Return the open incidents, each with its ``works`` and ``members``, and record what they say."""
         incidents = await self._pages("incidents", "incidents", "after")
         for incident in incidents:
+            if incident["kind"] == "unknown_request":
+                self._history.record("shown_request", summary=incident["summary"])
             members = [incident]
             if incident["count"] > 1:
                 members = await self._pages(f"incidents/{incident['id']}/items", "items", "after")

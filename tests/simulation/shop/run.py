@@ -272,6 +272,31 @@ class Run:
         elif response.is_success:
             senders.acknowledge(app, delivered)
 
+    async def _order(self, step: steps.Order) -> None:
+        deployment, machine = self._deployment, self._machine
+        if self._process().shop.route is None:
+            return
+        for process in deployment.live:  # only a process that lives can keep its response
+            process.host.commits_left = None
+        await deployment.drain()
+        first, second = self._process(), self._process(step.process)
+        if step.has_started:
+            first.shop.route.outage_s = step.outage
+        else:
+            machine.outage_at_insert_s = step.outage
+        work = self._work("event", step.item, 0)
+        await self._call(first, work, first.shop.route.post(step.item))
+        await self._call(second, work, second.shop.route.post(step.item))
+        await deployment.flow(machine.outage_until_s - machine.now_s() + 1)
+        if not first.host.is_dead and not second.host.is_dead:
+            retry = await self._call(second, work, second.shop.route.post(step.item))
+            self._history.record(
+                "retried_order",
+                key=f"order {step.item}",
+                status=retry.status_code,
+                body=retry.json(),
+            )
+
     async def _fail(self, step: steps.Fail) -> None:
         self._world.faults[step.target] += [step.fault] * step.times
 

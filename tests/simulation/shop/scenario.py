@@ -48,6 +48,8 @@ class Function(Data):
     lookup: str = ""
     """``"plain"``, or ``"final"`` for a lookup with ``final_after``."""
     has_tombstone: bool = False
+    reads_body: str = ""
+    """An effect recognizes "sold out" by its body, with ``"Rejected"`` or a ``"predicate"``."""
     type: str = "order.paid"
     """A handler's event type."""
     is_strict: bool = False
@@ -91,6 +93,8 @@ class App(Data):
     """An ``around`` hook raises at ``"enter"`` or at ``"exit"``, or tries to ``"suppress"`` errors."""
     is_ordinary: bool = False
     """Only routine events happen to it, so it must need no operator."""
+    has_route: bool = False
+    """It has a route with ``once``, in FastAPI if it ``is_async``, and otherwise in Flask."""
 
     def get(self, id: str) -> Function | None:
         return next((one for one in self.functions if one.id == id), None)
@@ -165,6 +169,19 @@ class Deliver(Data):
     event that is only in Stripe's list; or ``"garbled"`` for a message that cannot be decoded."""
     tenant: int = 0
     process: int = 0
+
+
+@data
+class Order(Data):
+    """Call the route with ``once`` while the database goes away, and retry during and after that outage."""
+
+    item: int
+    outage: float = 3
+    """Its length, which is less than ``unknown_after``."""
+    has_started: bool = True
+    """The outage begins in the route. Otherwise it hides the commit of the key, so the route does not start."""
+    process: int = 0
+    """The process that gets the retries."""
 
 
 @data

@@ -2,6 +2,9 @@
 
 ``bank`` deduplicates by idempotency key for an hour. ``post`` executes every request. Both honor a fence
 header and tombstones, and both show an execution to lookups only after a delay.
+
+``bank`` looks at the key first. ``dock`` and ``mint`` deduplicate too, but refuse the repeat of an executed
+request: ``dock`` checks its stock first, which that request has used up, and ``mint`` reports a duplicate.
 """
 
 from __future__ import annotations
@@ -46,6 +49,11 @@ PROVIDER_FAULTS: Final = {
 }
 _REJECTIONS: Final = {"reject": 402, "missing": 404}
 """The status of each fault. An application expects a 404 only if ``fail_on`` lists it."""
+REFUSALS: Final = (404, 409, 422)
+"""The statuses of the faults ``proxy``, ``in_use`` and ``sold_out``."""
+_REFUSED_REPEATS: Final = {"dock": "sold_out", "mint": "duplicate"}
+"""The code in the response to the repeat of an executed request, by provider."""
+_DEDUPLICATING: Final = ("bank", *_REFUSED_REPEATS)
 SINK_FAULTS: Final = ("refuse", "lose", "hang", "crash")
 FUNCTION_FAULTS: Final = ("raise", "kill", "commit", "long")
 
@@ -53,6 +61,11 @@ FUNCTION_FAULTS: Final = ("raise", "kill", "commit", "long")
 class _Request(NamedTuple):
     sent: Fact
     fence: str | None
+
+
+def _refusal_status(work: Work) -> int:
+    """Return 409, which can also mean "still in progress", or 422, which cannot."""
+    return 409 if work.item % 2 else 422
 
 
 class World:
@@ -147,12 +160,15 @@ class World:
             fault=fault,
             may_repeat=body["may_repeat"],
             expects_404=body["expects_404"] or None,
+            expects_sold_out=body["expects_sold_out"] or None,
         )
         arriving = _Request(sent, request.headers.get("landed-fence"))
         if fault == "refuse":
             raise httpx.ConnectError(fault)
         if fault in ("busy", "error"):
             return httpx.Response(429 if fault == "busy" else 503)
+        if fault in ("proxy", "in_use"):
+            return self._refuse_before_the_key(sent)
         if fault == "late":
             self._late.append(arriving)
         if fault in ("drop", "late"):
@@ -169,10 +185,22 @@ class World:
             raise httpx.ReadError(fault)
         return httpx.Response(status, json=response)
 
+    def _refuse_before_the_key(self, sent: Fact) -> httpx.Response:
+        """Respond as a proxy without a route does, or a provider that is still busy with the key."""
+        if sent.key not in self._responses:
+            return httpx.Response(
+                503
+            )  # such a response to a first request would be a real rejection
+        if sent.fault == "proxy":
+            return httpx.Response(404, json={})
+        return httpx.Response(409, json={"code": "key_in_use"})
+
     def _execute(self, request: _Request, at_s: float) -> tuple[int, Any]:
         sent = request.sent
         since_s, status, response = self._responses.get(sent.key, (-KEY_TTL_S, 0, None))
-        if sent.provider == "bank" and at_s < since_s + KEY_TTL_S:
+        if sent.provider in _DEDUPLICATING and at_s < since_s + KEY_TTL_S:
+            if status == 200 and sent.provider in _REFUSED_REPEATS:
+                return _refusal_status(sent.work), {"code": _REFUSED_REPEATS[sent.provider]}
             return status, response
         if sent.key in self._tombstones:
             return 410, {}
@@ -181,6 +209,10 @@ class World:
                 "rejected", sent.work, is_expected=status == 402 or bool(sent.expects_404)
             )
             self._responses[sent.key] = (at_s, status, {"customer": sent.work.customer})
+            return self._responses[sent.key][1:]
+        if sent.fault == "sold_out":
+            self._history.record("rejected", sent.work, is_expected=bool(sent.expects_sold_out))
+            self._responses[sent.key] = (at_s, _refusal_status(sent.work), {"code": "sold_out"})
             return self._responses[sent.key][1:]
         if request.fence is not None:
             name, _, version = request.fence.rpartition("/")
@@ -204,7 +236,8 @@ class World:
             at_s = request.sent.at_s + LATE_S
             # No contract covers a request that arrives after its key has expired.
             known = self._responses.get(request.sent.key)
-            if request.sent.provider != "bank" or not known or at_s < known[0] + KEY_TTL_S:
+            has_keys = request.sent.provider in _DEDUPLICATING
+            if not has_keys or not known or at_s < known[0] + KEY_TTL_S:
                 self._execute(request, at_s)
 
     def is_on_its_way(self, work: Work) -> bool:
