@@ -145,6 +145,16 @@ async def test_a_lost_ticket_response_is_retried_with_the_same_key(shop):
         assert list(made.values()) == [3]
 
 
+async def test_a_seat_that_is_refused_after_an_outage_needs_no_operator(shop):
+    responses = [httpx.Response(503), httpx.Response(409, json={"code": "seat_taken"})]
+    async with rolled_back(shop) as (buyers, world):
+        order = (await buyers.post(f"{await buyers.concert(1)}/orders", seats=[1])).json()["id"]
+        world.respond(shop.issue, lambda request: responses.pop(0))
+        await pay(shop, world, order)
+        await world.settle(after=timedelta(minutes=1))
+        assert await buyers.state(order) == "ticket refused"
+
+
 async def test_a_cancelled_concert_refunds_each_buyer_once(shop):
     async with rolled_back(shop) as (buyers, world):
         concert = await buyers.concert(seats=12)

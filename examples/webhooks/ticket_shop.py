@@ -81,6 +81,7 @@ ticket_api = Api(
     os.environ.get("TICKETS_URL", "http://localhost:9000"),
     headers=lambda: {"authorization": f"Bearer {os.environ['TICKETS_KEY']}"},
     idempotency_ttl=timedelta(days=1),
+    checks_key_first=True,  # so a refusal is final even after a lost response
 )
 
 
@@ -151,9 +152,13 @@ async def paid(event: ReceivedEvent, db: AsyncSession) -> None:
 # Tickets
 
 
-@landed.effect(ticket_api, key="{order_id}", fail_on=409)  # a seat already has a ticket
+@landed.effect(ticket_api, key="{order_id}")
 async def issue(api, order_id: int, concert: int, seats: list[int]):
-    return await api.post("/tickets", json={"order": order_id, "concert": concert, "seats": seats})
+    tickets = {"order": order_id, "concert": concert, "seats": seats}
+    response = await api.post("/tickets", json=tickets)
+    if response.status_code == 409 and response.json()["code"] == "seat_taken":
+        raise Rejected("seat_taken")
+    return response
 
 
 @issue.done

@@ -254,6 +254,18 @@ def test_the_debit_example_allows_another_payment_only_if_it_was_not_executed(
         assert shop.column(Order.state) == ["paid" if succeeded else "invoiced"]
 
 
+def test_the_hold_example_fails_without_an_operator_after_an_outage(shop, effects_page):
+    page = effects_page
+    page.run_sync("def debit")
+    page.run_sync("def hold")
+    sold_out = httpx.Response(409, json={"code": "sold_out"})
+    with shop.harness(page) as harness:
+        harness.respond(page["hold"], in_turn(httpx.Response(503), sold_out))
+        shop.enqueue(page["hold"], 7)
+        harness.settle(after=60)
+        assert page["hold"].get_sync(7).succeeded is False
+
+
 def test_the_examples_of_a_token_and_of_an_own_key_send_their_requests(shop, effects_page):
     page = effects_page
     page.run_sync("def pay_salary", CREDENTIALS={})
