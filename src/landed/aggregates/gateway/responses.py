@@ -12,8 +12,8 @@ from typing import Any, Final, NamedTuple, Protocol
 
 from landed.log.offline.protocol import BODY_BYTES_MAX
 
-_COMMENTS: Final = re.compile(r"/\*\*.*?(?:\*/|\Z)|^ *//[^\n]*\n", re.DOTALL | re.MULTILINE)
-"""Comments are stripped to reduce the download size."""
+_COMMENTS: Final = re.compile(r"/\*\*.*?(?:\*/|\Z)|^ *//[^\n]*\n|^ +", re.DOTALL | re.MULTILINE)
+"""Comments and indentation are stripped to reduce the download size."""
 
 
 class Headers(Protocol):

@@ -211,3 +211,85 @@ def test_a_cleared_queue_stores_nothing_when_a_response_or_a_status_arrives_late
     )
     assert "was cleared" in stored.pop("error")
     assert stored == {"databases": [], "keys": []}
+
+
+OPEN_OFFLINE = """async () => {
+  const { openQueue } = await import("/landed/offline/queue.js");
+  window.openOffline = () => openQueue({ user: "ann", fetch: () => Promise.reject(new Error("offline")) });
+}"""
+
+
+def test_clear_never_deletes_a_saved_event(device, name):
+    """A save begins at each moment of a ``clear``, in the same queue or in another one, as of another tab."""
+    page = device().blank()
+    page.evaluate(OPEN_OFFLINE)
+    ends = page.evaluate(
+        """async (name) => {
+          const ends = [];
+          for (const isSame of [true, false]) {
+            for (const moment of ["start", "mark", "deletion"]) {
+              const queue = await openOffline();
+              const saver = isSame ? queue : await openOffline();
+              const saving = Promise.withResolvers();
+              const save = () => saving.resolve(saver.save(name, "added", {}).then(() => 1, () => 0));
+              const { getAllKeys } = IDBObjectStore.prototype;
+              const { deleteDatabase } = IDBFactory.prototype;
+              const hook = (owner, method, original) => {
+                owner.prototype[method] = function (...given) {
+                  owner.prototype[method] = original;
+                  save();
+                  return original.apply(this, given);
+                };
+              };
+              if (moment === "mark") hook(IDBObjectStore, "getAllKeys", getAllKeys);
+              if (moment === "deletion") hook(IDBFactory, "deleteDatabase", deleteDatabase);
+              const clearing = queue.clear().catch(() => null);
+              if (moment === "start") save();
+              const [saved] = await Promise.all([saving.promise, clearing]);
+              const next = await openOffline();
+              ends.push([isSame, saved, (await next.status()).waiting]);
+              await Promise.all([queue.close(), saver.close()]);
+              await next.clear({ force: true });
+            }
+          }
+          return ends;
+        }""",
+        name,
+    )
+    assert [end for end in ends if end[1] != end[2]] == []
+    assert [saved for is_same, saved, _ in ends if not is_same] == [1, 1, 1]
+
+
+def test_a_second_clear_succeeds_and_spares_a_newer_queue(device, name):
+    page = device().blank()
+    page.evaluate(OPEN_OFFLINE)
+    waiting = page.evaluate(
+        """async (name) => {
+          const queue = await openOffline();
+          await Promise.all([queue.clear(), queue.clear()]);
+          const newer = await openOffline();
+          await newer.save(name, "added", {});
+          await queue.clear({ force: true });
+          return (await newer.status()).waiting;
+        }""",
+        name,
+    )
+    assert waiting == 1
+
+
+def test_a_queue_works_after_its_page_ended_during_clear(device, name):
+    page = device().blank()
+    page.evaluate(OPEN_OFFLINE)
+    page.evaluate(
+        """async () => {
+          const queue = await openOffline();
+          await new Promise((resolve) => {
+            indexedDB.deleteDatabase = () => (resolve(), {});
+            queue.clear();
+          });
+        }"""
+    )
+    page.reload()
+    page.evaluate(OPEN_OFFLINE)
+    saved = page.evaluate("async (name) => (await openOffline()).save(name, 'added', {})", name)
+    assert saved["seq"] == 1

@@ -238,12 +238,9 @@ class Queue {
     return this.#store.close();
   }
 
-  /** Closes the queue and deletes this user's data from the device, for example on logout. Throws if events are pending, unless `force` is set. */
+  /** Closes the queue and deletes this user's data from the device, for example on logout. Throws if events are pending, unless `force` is set. A second call does nothing. */
   async clear({ force = false } = {}) {
-    const { waiting } = await this.#store.status();
-    if (waiting > 0 && !force) throw new Error(`${waiting} events were not sent yet. Pass { force: true } to delete them.`);
-    await this.close();
-    await this.#store.clear();
+    await this.#store.clear(force, () => this.close());
   }
 
   /** Calls `onRejected` without waiting for it, because it may ask the user while other names sync. @param {string} id */

@@ -1,7 +1,7 @@
 // @ts-check
 // One user's queue on one device, stored in IndexedDB. Each method is one transaction.
 //
-//   device     the device id, the next sequence, and the URL that the queued events were saved for
+//   device     the device id, the next sequence, the URL that the queued events were saved for, and the mark of `clear`
 //   queue      local events that are not confirmed yet, by name and sequence, several per row
 //   names      per name: the gateway's cursor, the highest sequence sent with it, and any verdict
 //   committed  the ids of the latest confirmed events, many per row
@@ -16,7 +16,7 @@
 /** @typedef {{id: string, code: string, detail: string}} Verdict */
 /** @typedef {{cursor: string, committed: string[], rejected?: Verdict, deferred?: Verdict}} Result The gateway's response to a run. */
 
-export const RUN_EVENTS = 1_000;
+export const RUN_EVENTS = 200; // the gateway commits no more at once
 const FORMAT = 1;
 const ROW_IDS = 500;
 const ID_ROWS = 21; // at least 10,000 ids, because the last row may be almost empty
@@ -259,9 +259,10 @@ export class Store {
     this.#isSaving = false;
   }
 
-  /** @param {New[]} events @param {boolean} isRetry True if the events may already be stored. */
-  #add(events, isRetry = false) {
-    return this.#run("strict", async ({ device, queue, committed }) => {
+  /** @param {New[]} events @param {boolean} isRetry True if the events may already be stored. @returns {Promise<{seq: number, id: string}[]>} */
+  async #add(events, isRetry = false) {
+    const saved = await this.#run("strict", async ({ device, queue, committed }) => {
+      if (await done(device.get("cleared"))) return null;
       await this.#checkUrl(device, queue);
       device.put(this.#url, "url");
       let next = await done(device.get("next"));
@@ -285,6 +286,10 @@ export class Store {
       }
       return events.map(({ id }) => ({ id, seq: /** @type {number} */ (known.get(id)?.seq) }));
     });
+    if (saved) return saved;
+    // Wait until `clear` has deleted the database. The mark remains only if its tab was closed first.
+    await navigator.locks.request(this.#title, () => this.#run("strict", async ({ device }) => void device.delete("cleared")));
+    return this.#add(events, isRetry);
   }
 
   /**
@@ -389,16 +394,13 @@ export class Store {
    */
   async status() {
     const status = await this.#run("readonly", async ({ device, queue, names }) => {
-      let waiting = 0;
+      const waiting = await countWaiting(queue);
       let sinceMs = null;
       /** @type {{rejected: Held[], deferred: Held[]}} */
       const held = { rejected: [], deferred: [] };
       for await (const name of namesAfter(queue, "")) {
         const known = await getNameState(names, name);
         const [oldest] = await waitingOf(queue, name, 1);
-        /** @type {any[]} */
-        const packs = await done(queue.getAllKeys(ofName(name)));
-        waiting += packs.reduce((sum, key) => sum + key[2], 0);
         sinceMs = Math.min(sinceMs ?? oldest.ms, oldest.ms);
         const verdict = known.rejected ?? known.deferred;
         const event = verdict && (await eventAt(queue, name, verdict.seq));
@@ -415,12 +417,27 @@ export class Store {
     return this.#run("readwrite", async ({ device }) => void device.put(0, "lost"));
   }
 
-  /** Deletes the database, including the device id, and the count in localStorage. This store cannot be used afterwards. */
-  async clear() {
-    this.#isCleared = true;
-    localStorage.removeItem(this.#title);
-    await this.close();
-    await done(indexedDB.deleteDatabase(this.#title));
+  /**
+   * Deletes the database, including the device id, and the count in localStorage. This store cannot be used afterwards.
+   * A deletion cannot be part of a transaction. So the one that finds no pending event leaves a mark, at which every save waits.
+   * @param {boolean} force @param {() => Promise<void>} close Closes the queue and this store.
+   */
+  clear(force, close) {
+    return navigator.locks.request(this.#title, async () => {
+      if (this.#isCleared) return; // a database with this name now belongs to a newer queue
+      await this.#run("readwrite", async ({ device, queue }) => {
+        const waiting = await countWaiting(queue);
+        if (waiting > 0 && !force) throw new Error(`${waiting} events were not sent yet. Pass { force: true } to delete them.`);
+        device.put(true, "cleared");
+      });
+      this.#isCleared = true;
+      localStorage.removeItem(this.#title);
+      await close();
+      await done(indexedDB.deleteDatabase(this.#title)).catch((error) => {
+        this.#isCleared = false; // so that the next call tries again
+        throw error;
+      });
+    });
   }
 }
 
@@ -437,6 +454,9 @@ async function* namesAfter(queue, last) {
     }
   }
 }
+
+/** Returns the number of unconfirmed events. @param {IDBObjectStore} queue @returns {Promise<number>} */
+const countWaiting = async (queue) => /** @type {any[]} */ (await done(queue.getAllKeys())).reduce((sum, key) => sum + key[2], 0);
 
 /**
  * Returns a name's unconfirmed events, from at most `packs` packs.
