@@ -344,11 +344,13 @@ class DeviceQueue:
             key: The aggregate that the event belongs to.
             type_major: The event's numeric type.
             value: The event's payload.
-            **options: The event's ``event_id``, ``type_minor``, ``event_ms`` and ``iv`` fields.
+            **options: The event's ``event_id``, ``saved_at`` or ``event_ms``, ``type_minor`` and ``iv``.
                 ``event_id`` defaults to a random UUID, and queuing the same event again has no
-                effect. ``event_ms`` is a Unix time in milliseconds, and defaults to now.
+                effect. ``saved_at`` is a ``datetime`` with a time zone, and defaults to now. It is
+                truncated to milliseconds. ``event_ms`` is the same time as a Unix time in milliseconds.
 
         Raises:
+            ConfigurationError: Both ``saved_at`` and ``event_ms`` are given.
             QueueFullError: The queue is at its size limit, or the disk is full. Nothing was saved.
             EventIdReusedError: The event id is already queued with different content.
             RequestTooLargeError, MalformedWriteError: The event is invalid. Nothing was saved.

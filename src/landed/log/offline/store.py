@@ -92,10 +92,7 @@ class QueueTransaction:
             raise RequestTooLargeError(
                 f"The event has {len(value)} bytes, but the gateway accepts {DATA_BYTES_MAX}."
             )
-        if saved_at is None:
-            saved_ms = int(self._clock.wall_ms())
-        else:
-            saved_ms = to_unix_us(check_aware("saved_at", saved_at)) // 1000
+        saved_ms = self._to_saved_ms(saved_at)
         entry = QueuedEvent(0, EventId(event_id or uuid4()), saved_ms, 1, 0, value, None, False)
         return self._put(self._require_connection(), "".join(name), entry, event_id is not None)
 
@@ -109,15 +106,18 @@ class QueueTransaction:
         type_minor: int = 0,
         event_ms: int | None = None,
         iv: bytes | None = None,
+        saved_at: datetime | None = None,
     ) -> Saved:
         """Add an event for direct sync in this transaction, and return its sequence number and id.
 
         See ``DeviceQueue.enqueue`` for the arguments.
         """
+        if saved_at is not None and event_ms is not None:
+            raise ConfigurationError("saved_at= and event_ms= set the same time. Pass only one.")
         entry = QueuedEvent(
             client_seq=0,
             event_id=EventId(event_id or uuid4()),
-            event_ms=self._clock.wall_ms() if event_ms is None else event_ms,
+            event_ms=self._to_saved_ms(saved_at) if event_ms is None else event_ms,
             type_major=type_major,
             type_minor=type_minor,
             value=bytes(value),
@@ -125,6 +125,11 @@ class QueueTransaction:
             is_attempted=False,
         )
         return self._put(self._require_connection(), key, entry, event_id is not None)
+
+    def _to_saved_ms(self, saved_at: datetime | None) -> int:
+        if saved_at is None:
+            return int(self._clock.wall_ms())
+        return to_unix_us(check_aware("saved_at", saved_at)) // 1000
 
     def execute(self, statement: str, parameters: Iterable[Any] = ()) -> sqlite3.Cursor:
         """Execute a statement on your own tables in the queue's file.
