@@ -1,6 +1,7 @@
 """A device syncs through the gateway of one framework: ``framework_gateway.py FRAMEWORK FOLDER``.
 
-Flask and Django have their CSRF protection, and Django has its login middleware and ``ATOMIC_REQUESTS``.
+Flask and Django have their CSRF protection, and Django has ``ATOMIC_REQUESTS``. The gateway below /members
+is behind the application's login, which its careless ``caller`` relies on.
 """
 
 import asyncio
@@ -59,12 +60,19 @@ def build_gateway(caller):
 
 
 def serve_fastapi():
-    from fastapi import FastAPI, Header
+    from fastapi import Depends, FastAPI, Header, HTTPException
     from starlette.testclient import TestClient
 
     app = FastAPI()
     gateway = build_gateway(lambda user=Header(None): user)
     app.include_router(gateway.fastapi_router(), prefix="/offline")
+
+    def require_login():
+        raise HTTPException(401)
+
+    members = FastAPI(dependencies=[Depends(require_login)])
+    members.include_router(build_gateway(lambda: "None").fastapi_router())
+    app.mount("/members", members)
 
     def forward(request):
         response = TestClient(app).request(
@@ -89,6 +97,9 @@ def serve_flask():
     app.secret_key, app.testing = "secret", True
     gateway = build_gateway(lambda: flask.request.headers.get("user"))
     app.register_blueprint(gateway.flask_blueprint(), url_prefix="/offline")
+    members = build_gateway(lambda: "None").flask_blueprint()
+    app.register_blueprint(members, name="members", url_prefix="/members")
+    app.before_request(lambda: ("", 401) if flask.request.blueprint == "members" else None)
     exempt = set()  # as Flask-WTF does it
     app.extensions["csrf"] = SimpleNamespace(exempt=exempt.add)
     app.before_request(require_token)
@@ -118,11 +129,14 @@ def serve_django():
     )
     application = get_wsgi_application()
     gateway = build_gateway(lambda request: request.headers.get("user"))
-    urlpatterns.append(path("offline/", include(gateway.django_urls())))
+    urlpatterns.append(path("offline/", include(gateway.django_urls(login_required=False))))
+    members = build_gateway(lambda request: str(request.user.pk))
+    urlpatterns.append(path("members/", include(members.django_urls())))
     return httpx.WSGITransport(application)
 
 
-http = httpx.Client(transport=globals()[f"serve_{framework}"](), base_url="http://shop/offline")
+transport = globals()[f"serve_{framework}"]()
+http = httpx.Client(transport=transport, base_url="http://shop/offline")
 assert "openQueue" in http.get("queue.js").text
 assert http.get("missing.js").status_code == 404
 
@@ -132,7 +146,14 @@ with DeviceQueue.open(f"{folder}/till.db", user="ann") as queue:
     assert queue.sync(http, timeout=30).needs_login
     http.headers["user"] = "ann"
     synced = queue.sync(http, timeout=30)
-assert (synced.landed, [one.code for one in synced.blocked]) == (2, ["event_not_allowed"]), synced
+assert (synced.landed, [one.code for one in synced.deferred]) == (2, ["newer_than_server"]), synced
+
+stranger = httpx.Client(transport=transport, base_url="http://shop/members")
+with DeviceQueue.open(f"{folder}/stranger.db", user="None") as queue:
+    queue.add("gift", Redeemed(1))
+    assert queue.sync(stranger, timeout=30).needs_login
+assert store.load_sync(cards["None/gift"]).version == 0
+assert framework != "django" or stranger.get("queue.js").status_code == 200
 
 event = {"id": str(uuid4()), "type": "redeemed", "ms": 1, "data": {"cents": 4}}
 forged = json.dumps({"user": "ann", "device": str(uuid4()), "name": "gift", "events": [event]})

@@ -4,22 +4,25 @@ from __future__ import annotations
 
 import asyncio
 import json
-from collections.abc import Iterator
+import tracemalloc
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
 from dataclasses import astuple
-from datetime import timedelta
+from datetime import UTC, datetime, timedelta
 from enum import StrEnum
+from types import SimpleNamespace
 from typing import Any, Literal
 from uuid import UUID, uuid4
 
 import flask
 import httpx
 import pytest
-from fastapi import FastAPI
+from fastapi import FastAPI, HTTPException
 from starlette.testclient import TestClient
 
-from landed import ConfigurationError, Key, Landed, Rejected, Tenants
+from landed import ConfigurationError, Key, Landed, Problem, Rejected, Tenants
 from landed.aggregates import Event, Store, Value
-from landed.aggregates.gateway import gateway, journal
+from landed.aggregates.gateway import admission, gateway, journal
 from landed.cli.app import run
 from landed.log import AsyncQueue, DeviceQueue
 from landed.log.errors import RequestTooLargeError
@@ -70,13 +73,20 @@ def spend(_cents: int) -> list[Redeemed]:
 class Shop:
     """An application whose caller, tenant and rules a test can change."""
 
-    def __init__(self, *, has_tenants: bool = False, evolve: Any = evolve, **options: Any) -> None:
+    def __init__(
+        self,
+        *,
+        has_tenants: bool = False,
+        evolve: Any = evolve,
+        url: str = "memory:",
+        **options: Any,
+    ) -> None:
         self.user: str | None = "ann"
         self.tenant: str | None = None
         self.barred: set[str] = set()
         tenants = Tenants(current=lambda: self.tenant, activate=print) if has_tenants else None
         self.landed = Landed("shop", caller=lambda: self.user, tenants=tenants)
-        self.store = Store(self.landed, "memory:")
+        self.store = Store(self.landed, url)
         self.cards = self.store.aggregate("card", 0, evolve)
         options = {"events": [Redeemed, Tipped], "key": self.key} | options
         self.app = FastAPI()
@@ -116,6 +126,14 @@ def verdict(result: dict[str, Any]) -> str | None:
     return (result.get("rejected") or result.get("deferred") or {}).get("code")
 
 
+@pytest.fixture(autouse=True)
+def clock(monkeypatch) -> SimpleNamespace:
+    """The time of a request's steps. It stands still, so that a busy machine shortens no prefix."""
+    clock = SimpleNamespace(now_s=0.0, monotonic=lambda: clock.now_s)
+    monkeypatch.setattr(admission, "time", clock)
+    return clock
+
+
 @pytest.fixture
 def open_shop() -> Iterator[Any]:
     opened: list[Shop] = []
@@ -151,7 +169,8 @@ def test_the_browser_queues_javascript_is_served_gzipped_under_10_kb_and_support
 @pytest.mark.parametrize(
     ("sent", "code"),
     [
-        (event("issued"), "event_not_allowed"),
+        (event("issued"), "newer_than_server"),
+        (event("issued", version=None), "event_not_allowed"),
         (event("typo", version=None), "event_not_allowed"),
         (event("tipped", version=None), "version_missing"),
         (event("tipped", data={"cents": 1}), "event_not_applicable"),
@@ -265,16 +284,15 @@ def test_a_gateway_needs_a_list_of_event_classes(events):
 
 @pytest.mark.parametrize("is_async", [False, True])
 @pytest.mark.parametrize("result", [False, True, "forbidden"])
-def test_a_check_that_returns_a_value_accepts_no_event(open_shop, result, is_async):
-    """``True`` raises too, because a predicate may deny with ``None``, as ``re.match`` does."""
+def test_a_check_that_returns_a_value_accepts_no_event(open_shop, result, is_async, caplog):
+    """``True`` is a fault too, because a predicate may deny with ``None``, as ``re.match`` does."""
 
     async def check(*_):
         return result
 
     shop = open_shop(check=check if is_async else lambda *_: result)
-    shop.http = TestClient(shop.app)
-    with pytest.raises(ConfigurationError, match="raise Rejected"):
-        shop.send(event())
+    assert verdict(shop.send(event())) == "event_not_applicable"
+    assert "raise Rejected" in caplog.text
     assert shop.history() == []
 
 
@@ -349,6 +367,215 @@ def test_a_deferred_event_moves_the_cursor_only_if_an_earlier_request_may_still_
     assert shop.send(newer, tried=True)["cursor"] != ""
 
 
+# --- Faults of the server's release
+
+
+def as_async(function: Any) -> Any:
+    async def call(*given):
+        return function(*given)
+
+    return call
+
+
+@pytest.mark.parametrize("is_async", [False, True])
+@pytest.mark.parametrize("option", ["key", "check"])
+@pytest.mark.parametrize(
+    "error",
+    [KeyError("PIN"), StopIteration("PIN"), HTTPException(404, "PIN"), Problem("x", "PIN")],
+    ids=lambda error: type(error).__name__,
+)
+def test_an_exception_defers_an_event(open_shop, error, option, is_async, caplog):
+    """The operator sees the exception, and the client does not."""
+
+    def fail(*_):
+        raise error
+
+    shop = open_shop(**{option: as_async(fail) if is_async else fail})
+    result = shop.send(event(), tried=True)
+    assert (result["deferred"]["code"], shop.history()) == ("event_not_applicable", [])
+    assert result["cursor"], "an earlier request can no longer commit"
+    assert "PIN" not in str(result)
+    assert "PIN" in caplog.text
+
+
+@pytest.mark.parametrize("options", [{"status": 401}, {"status": 503, "retryable": True}])
+def test_a_problem_can_ask_for_a_login_or_a_retry(open_shop, options):
+    def key(*_):
+        raise Problem("later", **options)
+
+    assert open_shop(key=key).send(event())["status"] == options["status"]
+
+
+@pytest.mark.parametrize("is_foreign", [False, True])
+def test_a_wrong_result_of_key_defers_an_event(open_shop, is_foreign):
+    wrong = open_shop().cards["a"] if is_foreign else "a"
+    assert verdict(open_shop(key=lambda *_: wrong).send(event())) == "event_not_applicable"
+
+
+@pytest.mark.parametrize("check", [None, lambda *_: None])
+def test_an_unreadable_aggregate_defers_an_event(open_shop, check, tmp_path):
+    """After a rollback, the aggregate has an event that only the newer release can read."""
+
+    def evolve_older(cents: int, event: Redeemed) -> int:
+        return cents - event.cents
+
+    url = f"sqlite:///{tmp_path}/log.db"
+    newer = open_shop(url=url)
+    newer.store.execute_sync(newer.cards["a"], issue, key=Key.shared("1"))
+    newer.landed.close_sync()
+    older = open_shop(url=url, evolve=evolve_older, check=check)
+    assert older.send(event())["deferred"]["code"] == "event_not_applicable"
+
+
+# --- The cost of a request
+
+CHECKS = pytest.mark.parametrize(
+    "wrap", [lambda _: None, lambda check: check, as_async], ids=["no check", "def", "async"]
+)
+SAME_HASH = 2**61 - 1
+
+
+class Shelf(Value):
+    numbers: frozenset[int]
+
+
+class Counted(Event, name="counted"):
+    by_id: Mapping[UUID, int] | None = None
+    by_name: Mapping[str, int] | None = None
+    shelves: tuple[Shelf, ...] | None = None
+
+
+def repeat(old: dict[str, Any]) -> dict[str, Any]:
+    return {"lines": [old["line"]] * old["times"]}
+
+
+class Printed(Event, name="printed", upcasts=[repeat, lambda old: {"lines": old["lines"][:300]}]):
+    lines: tuple[str, ...]
+
+
+def count(events: int, _event: Counted | Printed) -> int:
+    return events + 1
+
+
+class Unconverted(Event, name="printed"):
+    line: str
+    times: int
+
+
+def count_older(events: int, _event: Counted | Unconverted) -> int:
+    return events + 1
+
+
+def write_large_events(_events: int) -> list[Event]:
+    return [Counted(shelves=(Shelf(frozenset(range(6_000))),)), Unconverted("x" * 999, 999)]
+
+
+def test_a_request_commits_a_prefix(shop):
+    """The invalid event behind the prefix gets its verdict once it is reached."""
+    sent = [*(event() for _ in range(201)), event(data={})]
+    first = shop.send(*sent)
+    assert (first["committed"], verdict(first)) == ([one["id"] for one in sent[:200]], None)
+    rest = shop.send(*sent[200:], cursor=first["cursor"])
+    assert (rest["committed"], verdict(rest)) == ([sent[200]["id"]], "invalid_event")
+
+
+def test_a_device_sends_each_event_of_a_backlog_once(shop, queue):
+    queue.save(lambda tx: [tx.add("a", Redeemed(cents)) for cents in range(450)])
+    requests = []
+    assert queue.sync(shop.connect(requests.append)).landed == 450
+    assert [len(json.loads(request.content)["events"]) for request in requests] == [200, 200, 50]
+
+
+@CHECKS
+@pytest.mark.parametrize("slow", ["upcast", "check", "evolve"])
+def test_slow_code_shortens_the_prefix(open_shop, clock, slow, wrap):
+    """Each call takes 30 ms, so a step ends after two. The verdict behind them must wait too."""
+    calls = []
+
+    def spend_time(place: str, result: Any = None) -> Any:
+        calls.append(place)
+        clock.now_s += 0.03 * (place == slow)
+        return result
+
+    class Paid(Event, name="paid", upcasts=[lambda old: spend_time("upcast", old)]):
+        cents: int
+
+    def evolve(cents: int, _event) -> int:
+        return spend_time("evolve", cents)
+
+    evolve.__annotations__["_event"] = Paid
+    check = wrap(lambda *_: spend_time("check"))
+    shop = open_shop(evolve=evolve, events=[Paid], check=check)
+    result = shop.send(*(event("paid") for _ in range(9)), event("paid", data={}))
+    is_slow = slow != "check" or check is not None
+    expected = (2, None) if is_slow else (9, "invalid_event")
+    assert (len(result["committed"]), verdict(result)) == expected
+    assert calls.count(slow) <= 4
+
+
+@CHECKS
+def test_a_large_event_is_applied_off_the_event_loops(open_shop, wrap):
+    loops = []
+
+    def evolve(cents: int, _event: Redeemed) -> int:
+        with suppress(RuntimeError):
+            loops.append(asyncio.get_running_loop())
+        return cents
+
+    shop = open_shop(evolve=evolve, check=wrap(lambda *_: None))
+    assert shop.send(event(data={"cents": 1, "note": "x" * 5_000}))["committed"]
+    assert loops == []
+
+
+@pytest.mark.parametrize(
+    ("data", "code"),
+    [
+        ({"by_name": {str(n): 1 for n in range(5_000)}}, None),
+        ({"by_name": {str(n): 1 for n in range(5_001)}}, "too_large"),
+        ({"by_id": {str(UUID(int=n * SAME_HASH)): 1 for n in range(16)}}, None),
+        ({"by_id": {str(UUID(int=n * SAME_HASH)): 1 for n in range(17)}}, "too_large"),
+        ({"shelves": [{"numbers": [7] * 99}]}, None),
+        ({"shelves": [{"numbers": list(range(5_001))}]}, "too_large"),
+        ({"shelves": [{"numbers": [n * SAME_HASH for n in range(17)]}]}, "too_large"),
+    ],
+)
+def test_an_uploaded_mapping_or_set_is_bounded(open_shop, data, code):
+    shop = open_shop(evolve=count, events=[Counted])
+    assert verdict(shop.send(event("counted", data=data))) == code
+    assert len(shop.history()) == (code is None)
+
+
+def test_the_bounds_do_not_apply_to_stored_events(open_shop, tmp_path):
+    """The gateway of another process reads them, with their upcasts, before it appends."""
+
+    url = f"sqlite:///{tmp_path}/log.db"
+    older = open_shop(url=url, evolve=count_older)
+    older.store.execute_sync(older.cards["a"], write_large_events, key=Key.shared("1"))
+    older.landed.close_sync()
+    shop = open_shop(url=url, evolve=count, events=[Counted])
+    assert shop.send(event("counted", data={}))["committed"]
+    assert len(shop.history()) == 3
+
+
+@pytest.mark.parametrize(("line", "times"), [("x" * 1_000, 100_000), ("\n" * 1_000, 400)])
+def test_the_size_limit_applies_after_each_upcast(open_shop, line, times):
+    """The second upcast would shrink the event. The JSON of the first case would have 100 MB."""
+    shop = open_shop(evolve=count, events=[Printed])
+    shop.send(event("printed", data={"line": "", "times": 1}), name="warm")
+    tracemalloc.start()
+    result = shop.send(event("printed", data={"line": line, "times": times}))
+    _, peak = tracemalloc.get_traced_memory()
+    tracemalloc.stop()
+    assert verdict(result) == "too_large"
+    assert peak < 20_000_000
+
+
+def test_upcasts_cannot_make_a_write_much_larger_than_a_request(open_shop):
+    shop = open_shop(evolve=count, events=[Printed])
+    sent = [event("printed", data={"line": "x" * 1_000, "times": 300}) for _ in range(9)]
+    assert len(shop.send(*sent)["committed"]) == 2
+
+
 # --- The device's queue
 
 
@@ -408,13 +635,16 @@ def test_a_rejected_or_deferred_event_holds_only_the_later_events_of_its_name(sh
     class Refunded(Event, name="refunded"):
         pass
 
+    class Incomplete(Event, name="redeemed"):
+        pass
+
     saved = [
         queue.add(name, one)
-        for name, first in (("a", Issued(1)), ("b", Refunded()), ("c", Redeemed(1)))
+        for name, first in (("a", Incomplete()), ("b", Refunded()), ("c", Redeemed(1)))
         for one in (first, Redeemed(2))
     ]
     synced = queue.sync(shop.connect())
-    assert [astuple(held)[:3] for held in synced.blocked] == [("a", 1, "event_not_allowed")]
+    assert [astuple(held)[:3] for held in synced.blocked] == [("a", 1, "invalid_event")]
     assert [astuple(held)[:3] for held in synced.deferred] == [("b", 3, "newer_than_server")]
     assert (synced.landed, synced.left, synced.is_in_time) == (2, 4, True)
     assert run(["incidents", "list", "--queue", queue._store._name]) == 1
@@ -435,14 +665,10 @@ def test_an_event_that_crashes_the_check_holds_back_no_earlier_event_and_no_othe
     shop = open_shop(check=check)
     for name, cents in ("a", 1), ("a", 2), ("a", 0), ("a", 3), ("b", 4):
         queue.add(name, Redeemed(cents))
-    requests = []
-
-    def give_up(request: httpx.Request) -> httpx.Response | None:
-        requests.append(request)
-        return httpx.Response(401) if len(requests) > 12 else None
-
-    synced = queue.sync(shop.connect(give_up))
+    synced = queue.sync(shop.connect(), timeout=20)
     assert (synced.landed, synced.left, synced.blocked) == (3, 2, ())
+    queue.abandon(synced.deferred[0].client_seq, "it can never be stored")
+    assert queue.sync(shop.connect()).landed == 1
 
 
 @pytest.mark.parametrize(
@@ -561,6 +787,20 @@ def test_a_queue_file_belongs_to_one_user_tenant_and_way_of_syncing(shop, tmp_pa
             queue.add("a", Redeemed(1))
         with pytest.raises(ConfigurationError, match="user="):
             queue.sync(shop.connect())
+
+
+async def test_enqueue_takes_saved_at(shop, tmp_path):
+    encoded = shop.store.encode(shop.cards["a"], Issued(1))
+    saved_at = datetime(2026, 1, 1, microsecond=1_999, tzinfo=UTC)
+    with DeviceQueue.open(tmp_path / "direct.db") as queue:
+        queue.enqueue(*encoded, saved_at=saved_at)
+        with pytest.raises(TypeError, match="time zone"):
+            queue.enqueue(*encoded, saved_at=saved_at.replace(tzinfo=None))
+        with pytest.raises(ConfigurationError, match="only one"):
+            queue.enqueue(*encoded, saved_at=saved_at, event_ms=1)
+    async with await AsyncQueue.open(tmp_path / "direct.db") as queue:
+        await queue.enqueue(*encoded, saved_at=saved_at)
+        assert [one.event_ms for _, one in await queue.pending()] == [1_767_225_600_001] * 2
 
 
 async def test_an_async_queue_syncs_forever_and_continues_after_a_login(tmp_path):

@@ -1,8 +1,8 @@
 """A generated life of one client and its gateway, for the device's queue and the browser's.
 
-A seed chooses saves, lost and late requests, kills, backups and restores, releases on either side, revoked
-access, and changes of user and tenant. The oracle is a list of what the user saved. It is compared with the
-aggregates' histories after every step, and never looks at a cursor or a journal.
+A seed chooses saves, lost and late requests, kills, backups and restores, releases on either side, bugs
+of the server, revoked access, and changes of user and tenant. The oracle is a list of what the user saved.
+It is compared with the aggregates' histories after every step, and never looks at a cursor or a journal.
 """
 
 from __future__ import annotations
@@ -16,17 +16,30 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from random import Random
 from typing import Any, NamedTuple, Protocol
+from unittest.mock import patch
 from uuid import UUID, uuid4
 
 import flask
 
 from landed import Landed, Rejected, Tenants
 from landed.aggregates import Event, Store
+from landed.aggregates.gateway import admission
 
 NAMES = ("a", "b")
 LAST_RELEASE = 2
 FAULTS = (*["none"] * 8, *["request", "response", "late", "race"] * 2, "proxy", "expired", "tenant")
+BUGS = ("key", "key's result", "upcast", "check", "check's result", "evolve", "listing")
+"""The parts of a release that can be wrong. With ``listing``, it knows tips but does not list them."""
 FIRST_MS = 1_700_000_000_000
+PREFIX = 2
+"""The number of events that one request commits, so that short queues exceed it."""
+_active_bugs: list[str | None] = [None]
+"""The last is that of the request in progress. The oracle's own reads have none."""
+
+
+def fail_in(place: str) -> None:
+    if _active_bugs[-1] == place:
+        raise LookupError(place)
 
 
 class Login(NamedTuple):
@@ -39,6 +52,7 @@ QUEUES = (Login("ann", "acme"), Login("ann", "globex"), Login("bob", "acme"))
 
 # Release 1 converts the amount to mills under the same name. Release 2 adds a field and a type.
 def to_mills(old: dict[str, Any]) -> dict[str, Any]:
+    fail_in("upcast")
     return {**old, "amount": old["amount"] * 10}
 
 
@@ -64,14 +78,17 @@ class Tipped(Event, name="tipped"):
 
 
 def evolve0(count: int, _event: Paid0) -> int:
+    fail_in("evolve")
     return count + 1
 
 
 def evolve1(count: int, _event: Paid1) -> int:
+    fail_in("evolve")
     return count + 1
 
 
 def evolve2(count: int, _event: Paid2 | Tipped) -> int:
+    fail_in("evolve")
     return count + 1
 
 
@@ -122,6 +139,9 @@ Network = Callable[[bytes], tuple[int, bytes] | None]
 class Client(Protocol):
     """A device or a browser, with one queue for each login. One of them is open."""
 
+    sends_in_background: bool
+    """Whether a request may be in progress after ``sync``. Its events cannot be discarded then."""
+
     def start(self, login: Login, release: int) -> None:
         """End the process without warning, and open a queue in a new one."""
 
@@ -143,10 +163,11 @@ class Server:
         self.release = 0
         self.barred: set[str] = set()
         self.is_strict = False
+        self.bug: str | None = None
         self.meanwhile: Callable[[], object] = lambda: None
         """Runs in the middle of a request, after its lookup and before its write."""
         self.checked: defaultdict[int, set[int]] = defaultdict(set)
-        """The states in which each event was checked, by its number."""
+        """The states in which each event was checked while it was listed, by its number."""
         self._histories: dict[tuple[str, str], list[Any]] = {}
         """Each request clears this cache."""
         self._name = f"shop-{uuid4().hex}"
@@ -156,12 +177,20 @@ class Server:
         def key(_user: str, name: str) -> Any:
             is_barred = name in self.barred
             self.meanwhile()
+            fail_in("key")
+            if _active_bugs[-1] == "key's result":
+                return name
             return None if is_barred else tills[name]
 
-        def check(_user: str, _name: str, event: Any, count: int) -> None:
-            self.checked[event.number].add(count)
+        def check(_user: str, _name: str, event: Any, count: int) -> Any:
+            fail_in("check")
+            if _active_bugs[-1] == "check's result":
+                return True
+            if not (_active_bugs[-1] == "listing" and isinstance(event, Tipped)):
+                self.checked[event.number].add(count)
             if flask.request.headers["strict"] == "True" and event.number % 3 == 0:
                 raise Rejected("not_today")
+            return None
 
         tenants = Tenants(current=lambda: flask.request.headers["tenant"], activate=nullcontext)
         landed = Landed(
@@ -170,9 +199,10 @@ class Server:
         store = Store(landed, log_url)
         tills = store.aggregate("till", 0, evolve)
         app = flask.Flask(self._name)
-        app.testing = True
         gateway = store.offline_gateway(events=events, key=key, check=check)
         app.register_blueprint(gateway.flask_blueprint())
+        without_tips = store.offline_gateway(events=events[:1], key=key, check=check)
+        app.register_blueprint(without_tips.flask_blueprint(), name="early", url_prefix="/early")
         return landed, store, tills, app
 
     def prepare(self, body: bytes, login: Login) -> Callable[[], tuple[int, bytes]]:
@@ -180,12 +210,17 @@ class Server:
         app = self._releases[self.release][-1]
         headers = {"tenant": login.tenant, "strict": str(self.is_strict)}
         headers |= {"user": login.user} if login.user else {}
+        bug = self.bug
+        path = "/early/events" if bug == "listing" else "/events"
 
         def deliver() -> tuple[int, bytes]:
             client = app.test_client()
-            response = client.post(
-                "/events", data=body, content_type="application/json", headers=headers
-            )
+            _active_bugs.append(bug)
+            with patch.object(admission, "COMMIT_EVENTS_MAX", PREFIX):
+                response = client.post(
+                    path, data=body, content_type="application/json", headers=headers
+                )
+            _active_bugs.pop()
             self._histories.clear()
             return response.status_code, response.data
 
@@ -221,6 +256,7 @@ class Life:
         actions = {
             self.save: 8,
             self.sync: 8,
+            self.settle: 2,
             self.save_again: 2,
             self.decide: 2,
             self.deliver_late: 2,
@@ -326,6 +362,9 @@ class Life:
 
     def deploy_server(self) -> None:
         self.server.release = self.rng.randint(0, LAST_RELEASE)  # also a rollback
+        self.server.bug = self.rng.choice([*BUGS, *[None] * 5])
+        if self.server.bug == "listing":
+            self.server.release = LAST_RELEASE
 
     def deliver_late(self) -> None:
         if self.late:
@@ -352,9 +391,7 @@ class Life:
             elif fault != "request":
                 response = deliver()
             if response is not None:
-                code = describe(*response)
-                assert code in COVERED, "no rule explains this response"
-                self.counts[code] += 1
+                self.count_response(*response)
             if (requests_left := requests_left - 1) < 0:
                 raise Killed
             return {"response": None, "proxy": (502, b"Bad gateway")}.get(fault, response)
@@ -364,6 +401,32 @@ class Life:
         except Killed:
             self.counts["kills"] += 1
             self.restart()
+
+    def settle(self) -> None:
+        """On a good network, each name ends with no events or with a verdict that the user can act on."""
+
+        def network(body: bytes) -> tuple[int, bytes]:
+            response = self.server.prepare(body, self.queue)()
+            self.count_response(*response)
+            return response
+
+        for _ in range(200):
+            self.client.sync(network)
+            view = self.client.view()
+            held = {self.saved[number].name for number in view.rejected | view.deferred}
+            if {self.saved[number].name for number in view.pending} == held:
+                break
+        else:
+            raise AssertionError("an event waits without a verdict")
+        if view.deferred and not self.client.sends_in_background:
+            assert self.client.discard(min(view.deferred)), "a deferred event cannot be discarded"
+            self.saved[min(view.deferred)].is_gone = True
+
+    def count_response(self, status: int, body: bytes) -> None:
+        assert status < 500, "an event gets no verdict"
+        code = describe(status, body)
+        assert code in COVERED, "no rule explains this response"
+        self.counts[code] += 1
 
     def race(self, deliver: Callable[[], tuple[int, bytes]]) -> tuple[int, bytes]:
         """Deliver a request twice, as a proxy's retry does. The second overtakes the first."""
@@ -420,6 +483,7 @@ class Life:
         """With the last release and all rights, every event that the user has kept must commit."""
         self.trace.append("finish")
         self.server.release, self.server.barred, self.server.is_strict = LAST_RELEASE, set(), False
+        self.server.bug = None
         for self.queue in QUEUES:
             if not any(one.login == self.queue for one in self.saved):
                 continue
@@ -448,7 +512,7 @@ def describe(status: int, body: bytes) -> str:
 
 
 COVERED = (
-    *("accepted", "not_allowed", "not_today", "newer_than_server", "temporarily_unavailable"),
+    *("accepted", "not_allowed", "not_today", "newer_than_server", "event_not_applicable"),
     *("wrong_user", "wrong_tenant", "unauthenticated", "kills", "restores", "late requests"),
     *("discarded", "saved again after its commit"),
 )

@@ -6,7 +6,7 @@ import json
 import shutil
 from collections import Counter
 from collections.abc import Iterator
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from pathlib import Path
 from uuid import UUID, uuid4
 
@@ -31,6 +31,8 @@ STEPS = 60
 
 class Device:
     """A device with one queue file for each login. Closing a queue writes nothing, so it equals a kill."""
+
+    sends_in_background = False
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder / uuid4().hex
@@ -132,9 +134,10 @@ def judge_before_the_lookup(patch: pytest.MonkeyPatch) -> None:
     commit = gateway.Gateway._commit
 
     async def deny_first(self, caller, upload):
-        if upload.events and self._key(caller, upload.name) is None:
-            verdict = journal.Verdict(upload.events[0].id, "not_allowed", "")
-            return journal.UploadResult(upload.device, uuid4().hex, [], verdict)
+        with suppress(LookupError):  # a generated bug of the key function
+            if upload.events and self._key(caller, upload.name) is None:
+                verdict = journal.Verdict(upload.events[0].id, "not_allowed", "")
+                return journal.UploadResult(upload.device, uuid4().hex, [], verdict)
         return await commit(self, caller, upload)
 
     patch.setattr(gateway.Gateway, "_commit", deny_first)
@@ -187,6 +190,31 @@ def forget_committed_ids(patch: pytest.MonkeyPatch) -> None:
     patch.setattr(QueueStore, "_remember", lambda *_: None)
 
 
+def let_exceptions_escape(patch: pytest.MonkeyPatch) -> None:
+    patch.setattr(gateway, "deferring_faults", nullcontext)
+
+
+def fail_on_an_unreadable_aggregate(patch: pytest.MonkeyPatch) -> None:
+    patch.setattr(gateway, "read_state", lambda executor, to: executor.read_latest(to.address.key))
+
+
+def reject_unlisted_types(patch: pytest.MonkeyPatch) -> None:
+    def admit(sent, address, listed, user):
+        kind = address.aggregate._events.get(sent.type)
+        if kind and kind not in listed:
+            sent.version = None
+        return admission.admit(sent, address, listed, user)
+
+    patch.setattr(gateway, "admit", admit)
+
+
+def accept_unlisted_types(patch: pytest.MonkeyPatch) -> None:
+    def admit(sent, address, _listed, user):
+        return admission.admit(sent, address, address.aggregate._events.values(), user)
+
+    patch.setattr(gateway, "admit", admit)
+
+
 @pytest.mark.parametrize(
     ("inject", "symptom"),
     [
@@ -197,6 +225,10 @@ def forget_committed_ids(patch: pytest.MonkeyPatch) -> None:
         (drop_unknown_fields, "another meaning"),
         (trust_the_sessions_tenant, "another user, tenant or name|committed twice"),
         (forget_committed_ids, "committed twice|shown as rejected"),
+        (let_exceptions_escape, "gets no verdict"),
+        (fail_on_an_unreadable_aggregate, "gets no verdict"),
+        (reject_unlisted_types, "no rule explains"),
+        (accept_unlisted_types, "checked in another state"),
     ],
     ids=lambda one: getattr(one, "__name__", ""),
 )

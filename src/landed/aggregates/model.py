@@ -230,9 +230,8 @@ class Aggregate(Generic[S, E]):
         )
 
     def _upcast(self, upcast: Callable[[Any], Any], data: Any) -> Any:
-        """Return an event's JSON after one upcast, which sees no context variable of a request."""
-        converted = self._deciding.copy().run(upcast, data)
-        return msgspec.json.decode(msgspec.json.encode(converted))
+        """Return the result of one upcast, which sees no context variable of a request."""
+        return self._deciding.copy().run(upcast, data)
 
     def _decode(self, envelope: Envelope, version: int) -> E:
         """Return a stored event as an instance of its current class.
@@ -258,7 +257,7 @@ class Aggregate(Generic[S, E]):
         try:
             data = msgspec.json.decode(envelope.data)
             for upcast in upcasts[envelope.upcasts :]:
-                data = self._upcast(upcast, data)
+                data = msgspec.json.decode(msgspec.json.encode(self._upcast(upcast, data)))
             event: E = load_value(kind, data)
         except Exception as error:  # an upcast may raise anything
             reason = str(error) if isinstance(error, TypeError) else f"{error!r}."

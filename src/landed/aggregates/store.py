@@ -520,15 +520,15 @@ class Store:
         No command runs for these events. Clients read through your own routes. See docs/log/offline.md.
 
         Args:
-            events: The event classes that a client may send. Any other event is rejected.
+            events: The event classes that a client may send. No other event is committed.
             key: Maps ``(user, name)``, where the client chooses ``name``, to the aggregate that stores
                 the events, such as ``cards[name].existing()``. It returns ``None`` to deny access.
                 ``user`` is the id or tuple that ``caller`` returned.
             check: Validates ``(user, name, event, state)``, after any upcasts. ``state`` is the
                 aggregate's state just before the event, and the event commits only in that state. It
                 returns ``None`` to accept the event, and raises ``Rejected`` to reject it. Any other
-                result is an error, and the event stays queued. It may run several times for an event,
-                so it must have no side effects.
+                result or exception, here or in ``key``, is logged and defers the event. It may run
+                several times for an event, so it must have no side effects.
             caller: Overrides the application's ``caller``, for example to accept a device's token.
 
         Raises:

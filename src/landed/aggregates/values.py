@@ -8,7 +8,7 @@ import math
 import re
 import typing
 from collections import abc
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from contextvars import ContextVar
 from datetime import date, datetime, time, timedelta, timezone
 from decimal import Decimal
@@ -29,6 +29,14 @@ IS_REPLAYING: Final = ContextVar("landed_replaying", default=False)
 collection, which would make a replay quadratic. That check changes no value, and ran when the
 event was new."""
 
+IS_UPLOAD: Final = ContextVar("landed_upload", default=False)
+"""True while a client's event is decoded. Only then are mappings and sets bounded."""
+MEMBERS_MAX: Final = 5_000
+"""The number of members of one uploaded mapping or set."""
+EQUAL_HASHES_MAX: Final = 16
+"""How many of them may have one hash. A client can choose the hash of a number or a UUID, and the
+time to build a mapping or a set is quadratic in the members that share one."""
+
 NAME: Final = re.compile(r"[A-Za-z0-9_-]{1,63}")
 """The stored name of an event, a value or an aggregate."""
 _TAG: Final = "_type"
@@ -44,6 +52,10 @@ _RESERVED: Final = ("__init__", "__new__", "__post_init__", "__eq__", "__slots__
 
 class UnknownMemberError(TypeError):
     """JSON data has a field, an enum's value or a union's class that a later release may define."""
+
+
+class TooManyMembersError(Exception):
+    """An uploaded mapping or set exceeds ``MEMBERS_MAX`` or ``EQUAL_HASHES_MAX``."""
 
 
 class FrozenMap(dict[Any, Any]):
@@ -453,9 +465,27 @@ def _freeze_all(item: ValueCodec, values: Iterable[Any]) -> Iterable[Any]:
     return values
 
 
+def _load_keys(load: Convert, data: Collection[Any]) -> Iterable[Any]:
+    """Return the keys of a mapping or the members of a set, before they are put into a hash table."""
+    if not IS_UPLOAD.get():
+        return map(load, data)
+    if len(data) > MEMBERS_MAX:
+        raise TooManyMembersError(f"A mapping or a set must not exceed {MEMBERS_MAX} members.")
+    keys = list(map(load, data))
+    by_hash: dict[int, list[Any]] = {}
+    for key in keys:
+        colliding = by_hash.setdefault(hash(key), [])
+        if key not in colliding:
+            colliding.append(key)
+        if len(colliding) > EQUAL_HASHES_MAX:
+            raise TooManyMembersError("A mapping or a set has too many members with equal hashes.")
+    return keys
+
+
 def _collection_codec(kind: Any, item: ValueCodec) -> ValueCodec:
     check = _build_type_check(tuple, list) if kind is tuple else _build_type_check(frozenset, set)
     check_stored = _build_type_check(list)
+    load_all = map if kind is tuple else _load_keys
 
     def dump(values: Iterable[Any]) -> list[Any]:
         dumped = list(map(item.dump, values))
@@ -464,7 +494,7 @@ def _collection_codec(kind: Any, item: ValueCodec) -> ValueCodec:
     return ValueCodec(
         lambda values: kind(_freeze_all(item, check(values))),
         dump,
-        lambda data: kind(map(item.load, check_stored(data))),
+        lambda data: kind(load_all(item.load, check_stored(data))),
         only_checks=False,
     )
 
@@ -508,12 +538,19 @@ def _mapping_codec(key_hint: Any, item: ValueCodec) -> ValueCodec:
             return FrozenMap(zip(frozen_keys, frozen_values, strict=True))
         return members if type(members) is FrozenMap else FrozenMap(members)
 
+    def load_key(name: str) -> Any:
+        return key.load(parse(name))
+
+    def load(data: dict[str, Any]) -> dict[Any, Any]:
+        values = map(item.load, data.values())
+        return dict(zip(_load_keys(load_key, data), values, strict=True))
+
     return ValueCodec(
         freeze,
         lambda members: {
             str(key.dump(name)): item.dump(member) for name, member in members.items()
         },
-        lambda data: {key.load(parse(name)): item.load(member) for name, member in data.items()},
+        load,
         only_checks=False,
     )
 

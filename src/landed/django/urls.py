@@ -47,11 +47,11 @@ def monitor(request: HttpRequest, path: str) -> HttpResponse:
     return HttpResponse(reply.body, status=reply.status.value, headers=reply.headers)
 
 
-def exempt_view(view: Callable[..., Any]) -> Any:
-    """Exempt a view that authenticates its requests itself from CSRF tokens, logins and transactions."""
+def exempt_view(view: Callable[..., Any], *, login_required: bool = False) -> Any:
+    """Exempt a view from CSRF tokens and transactions, and by default from ``LoginRequiredMiddleware``."""
     exempt = csrf_exempt(without_atomic_requests(view))
     # This is what login_not_required sets, without importing django.contrib.auth.
-    exempt.login_required = False
+    exempt.login_required = login_required
     return exempt
 
 

@@ -3,21 +3,34 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable, Collection, Sequence
-from typing import Any, Final, NamedTuple
+import time
+from collections.abc import Callable, Collection, Iterator, Sequence
+from contextlib import contextmanager
+from typing import Any, Final, NamedTuple, TypeVar
 from uuid import UUID
 
 import msgspec
 
 from landed._internal.config import log_exception
-from landed._internal.errors import Rejected, is_final
+from landed._internal.errors import Problem, Rejected, is_final
 from landed._internal.fingerprint import NotExactError, parse_json
 from landed.aggregates.events import SAVED_MS_MAX
 from landed.aggregates.model import Aggregate, AggregateAddress, Envelope
-from landed.aggregates.values import Event, UnknownMemberError
+from landed.aggregates.values import IS_UPLOAD, Event, TooManyMembersError, UnknownMemberError
 from landed.log.errors import UndecodableEventError
-from landed.log.offline.protocol import DATA_BYTES_MAX, NEWER, NOT_APPLICABLE, SentEvent, Verdict
+from landed.log.offline.protocol import (
+    COMMIT_EVENTS_MAX,
+    DATA_BYTES_MAX,
+    NEWER,
+    NOT_APPLICABLE,
+    SentEvent,
+    Verdict,
+)
 
+T = TypeVar("T")
+
+STEP_S: Final = 0.05
+"""The time after which one step of a request, such as the checks, begins no further event."""
 _DETAIL_CHARS_MAX: Final = 500
 _LOG: Final = logging.getLogger("landed")
 
@@ -33,6 +46,15 @@ class Admitted(NamedTuple):
     """The bytes that a command would store for it."""
 
 
+def take_prefix(events: Sequence[T]) -> Iterator[T]:
+    """Yield the first event, and further ones while the loop over them has time left."""
+    ends_s = time.monotonic() + STEP_S
+    for event in events[:COMMIT_EVENTS_MAX]:
+        yield event
+        if time.monotonic() >= ends_s:
+            return
+
+
 def admit(
     sent_event: SentEvent, address: AggregateAddress, allowed_classes: Collection[type], user: str
 ) -> Admitted:
@@ -45,13 +67,11 @@ def admit(
     aggregate = address.aggregate
     _check_form(sent_event)
     kind = aggregate._events.get(sent_event.type)
-    # A client that states a version has this type in its code, so it is not a typo.
-    if kind is None and sent_event.version is not None:
-        raise _defer_as_newer(
-            f"The server has no event {sent_event.type!r} for a {aggregate.name}."
-        )
     if kind is None or kind not in allowed_classes:
-        detail = f"A client may not send the event {sent_event.type!r} for a {aggregate.name}."
+        detail = f"The server accepts no event {sent_event.type!r} for a {aggregate.name}."
+        # A client that states a version has this type in its code, so it is not a typo.
+        if sent_event.version is not None:
+            raise _defer_as_newer(detail)
         raise Rejected("event_not_allowed", detail)
     current_version = len(kind.__landed_upcasts__)
     if sent_event.version is None and current_version:
@@ -65,6 +85,7 @@ def admit(
             f"The event {sent_event.type!r} has version {version}, and the server {current_version}."
         )
     data = _upcast(sent_event, aggregate, kind.__landed_upcasts__[version:])
+    token = IS_UPLOAD.set(True)
     try:
         event = aggregate._decode(
             Envelope(sent_event.type, address.id, data, upcasts=current_version), 0
@@ -73,6 +94,8 @@ def admit(
         raise _explain_decode_error(
             error, sent_event.type, is_upcast=version < current_version
         ) from None
+    finally:
+        IS_UPLOAD.reset(token)
     try:
         value = aggregate._encode(event, address.id, address.tenant, user)
     except (ValueError, OverflowError) as error:
@@ -84,19 +107,43 @@ def _upcast(
     sent_event: SentEvent, aggregate: Aggregate[Any, Any], upcasts: Sequence[Callable[[Any], Any]]
 ) -> msgspec.Raw:
     """Return an event's data after the upcasts that its client lacks."""
-    if not upcasts:
-        return sent_event.data
-    try:
-        data = msgspec.json.decode(sent_event.data)
-        for upcast in upcasts:
-            data = aggregate._upcast(upcast, data)
-    except Exception as error:  # the mistake may be the application's, so this is no verdict
-        log_exception(
-            _LOG, error, "Deferred a queued event %s, whose upcast failed", sent_event.type
-        )
-        detail = f"The server cannot convert the event {sent_event.type!r} from its stated version."
-        raise Rejected(NOT_APPLICABLE, detail) from error
-    return msgspec.Raw(msgspec.json.encode(data))
+    data = sent_event.data
+    for upcast in upcasts:
+        try:
+            converted = _encode_bounded(aggregate._upcast(upcast, msgspec.json.decode(data)))
+        except Exception as error:  # the mistake may be the application's
+            detail = (
+                f"The server cannot convert the event {sent_event.type!r} from its stated version."
+            )
+            raise defer_for_fault(error, detail) from error
+        if converted is None:
+            raise _reject_as_too_large()
+        data = converted
+    return data
+
+
+def _encode_bounded(data: object) -> msgspec.Raw | None:
+    """Return the JSON of an upcast's result, or ``None`` if it exceeds ``DATA_BYTES_MAX``.
+
+    A lower bound of the size comes first. A list that repeats one object is small in memory, but its
+    JSON can have gigabytes.
+    """
+    size = 0
+    pending = [data]
+    while pending:
+        value = pending.pop()
+        if isinstance(value, str | bytes | dict | list | tuple | set | frozenset):
+            size += len(value)
+        elif isinstance(value, int):
+            size += value.bit_length() // 4
+        if size > DATA_BYTES_MAX:
+            return None
+        if isinstance(value, dict):
+            pending += *value, *value.values()
+        elif isinstance(value, list | tuple | set | frozenset):
+            pending += value
+    encoded = msgspec.json.encode(data)
+    return msgspec.Raw(encoded) if len(encoded) <= DATA_BYTES_MAX else None
 
 
 def _check_form(sent_event: SentEvent) -> None:
@@ -107,7 +154,7 @@ def _check_form(sent_event: SentEvent) -> None:
     if not (_is_natural(sent_event.ms) and sent_event.ms <= SAVED_MS_MAX):
         raise Rejected("invalid_event", "ms must be a Unix time in milliseconds.")
     if len(sent_event.data) > DATA_BYTES_MAX:
-        raise Rejected("too_large", f"An event's data must not exceed {DATA_BYTES_MAX} bytes.")
+        raise _reject_as_too_large()
     try:
         data = parse_json(bytes(sent_event.data))
     except NotExactError as error:
@@ -123,6 +170,8 @@ def _is_natural(number: Any) -> bool:
 def _explain_decode_error(error: UndecodableEventError, name: str, *, is_upcast: bool) -> Rejected:
     """Return the verdict for an event that does not fit its class, without the advice for developers."""
     cause = error.__cause__
+    if isinstance(cause, TooManyMembersError):
+        return Rejected("too_large", str(cause))
     if is_upcast:  # the mistake may be the application's
         log_exception(_LOG, error, "Rejected a queued event %s", name, level=logging.WARNING)
         return Rejected("invalid_event", f"The event {name!r} does not fit its stated version.")
@@ -133,6 +182,35 @@ def _explain_decode_error(error: UndecodableEventError, name: str, *, is_upcast:
 
 def _defer_as_newer(reason: str) -> Rejected:
     return Rejected(NEWER, f"{reason} The event waits for the server's next release.")
+
+
+def _reject_as_too_large() -> Rejected:
+    return Rejected("too_large", f"An event's data must not exceed {DATA_BYTES_MAX} bytes.")
+
+
+def defer_for_fault(error: Exception, detail: str) -> Rejected:
+    """Log a fault of this release, and return the verdict that defers the event.
+
+    The client sees only ``detail``, because the error may describe other users' data.
+    """
+    log_exception(_LOG, error, "Deferred a queued event. %s", detail)
+    return Rejected(NOT_APPLICABLE, detail)
+
+
+@contextmanager
+def deferring_faults(option: str) -> Iterator[None]:
+    """Defer the event if the application's ``key`` or ``check`` fails in the block.
+
+    A ``Rejected`` passes, and so does a ``Problem`` that asks for a retry or a login.
+    """
+    try:
+        yield
+    except Exception as error:
+        if isinstance(error, Problem) and (
+            isinstance(error, Rejected) or error.retryable or error.status == 401
+        ):
+            raise
+        raise defer_for_fault(error, f"The server's {option} function has failed.") from error
 
 
 def to_verdict(id: UUID, rejection: Rejected) -> Verdict:

@@ -14,8 +14,8 @@ from landed.django.urls import exempt_view
 from landed.idempotency.once import Caller
 
 
-def build_urls(caller: Caller, receive: Receive) -> list[Any]:
-    """Return the gateway's routes. They check the login and prevent CSRF themselves."""
+def build_urls(caller: Caller, receive: Receive, *, login_required: bool) -> list[Any]:
+    """Return the gateway's routes. They prevent CSRF themselves, and the scripts are public."""
 
     def upload(request: HttpRequest, **_prefix: object) -> HttpResponse:
         async def read_body() -> bytes:
@@ -28,7 +28,7 @@ def build_urls(caller: Caller, receive: Receive) -> list[Any]:
         return _respond(serve_file(f"{script}.js", request.headers))
 
     return [
-        path("events", exempt_view(require_POST(upload))),
+        path("events", exempt_view(require_POST(upload), login_required=login_required)),
         path("<script>.js", exempt_view(require_safe(script))),
     ]
 

@@ -25,14 +25,20 @@ from landed._internal.errors import (
     TenantError,
 )
 from landed.aggregates.commands import CommandExecutor, build_unavailable_error
-from landed.aggregates.gateway.admission import Admitted, admit, to_verdict
+from landed.aggregates.gateway.admission import (
+    Admitted,
+    admit,
+    deferring_faults,
+    take_prefix,
+    to_verdict,
+)
 from landed.aggregates.gateway.journal import (
     Journal,
     Plan,
     StaleCheckError,
     UploadDestination,
     apply_event,
-    build_event,
+    read_state,
 )
 from landed.aggregates.gateway.responses import GatewayReply, Headers
 from landed.aggregates.model import AggregateAddress, Names, Ref
@@ -41,12 +47,14 @@ from landed.aggregates.states import FoldedState, Folder
 from landed.aggregates.values import Event
 from landed.idempotency.keys import format_caller, is_anonymous
 from landed.idempotency.once import Caller
-from landed.log.offline.protocol import BODY_BYTES_MAX, Upload, UploadResult
+from landed.log.offline.protocol import BODY_BYTES_MAX, DATA_BYTES_MAX, Upload, UploadResult
 
 T = TypeVar("T")
 
 _CHECKS_MAX: Final = 10
 """How often one request checks its events, if other writers keep changing the aggregate."""
+_ON_LOOP_BYTES_MAX: Final = 4_096
+"""The size of an event that is decoded in a few milliseconds. A thread for each would halve the rate."""
 _decode_upload: Final = msgspec.json.Decoder(Upload).decode
 _LOG: Final = logging.getLogger("landed")
 
@@ -95,8 +103,13 @@ class Gateway:
         self._reject_async("Flask")
         return build_blueprint(self._caller, self._receive)
 
-    def django_urls(self) -> list[Any]:
+    def django_urls(self, *, login_required: bool = True) -> list[Any]:
         """Return URL patterns: ``path("offline/", include(gateway.django_urls()))``.
+
+        Args:
+            login_required: Whether Django's ``LoginRequiredMiddleware``, if you use it, applies to
+                uploads. Pass ``False`` only if ``caller`` authenticates the request itself, as with a
+                device's token, and returns ``None`` for a stranger. The scripts need no login.
 
         Raises:
             ConfigurationError: ``key`` or ``check`` is an ``async def``.
@@ -104,7 +117,7 @@ class Gateway:
         from landed.aggregates.gateway.django_routes import build_urls
 
         self._reject_async("Django")
-        return build_urls(self._caller, self._receive)
+        return build_urls(self._caller, self._receive, login_required=login_required)
 
     def _reject_async(self, framework: str) -> None:
         for option, function in ("key", self._key), ("check", self._check):
@@ -189,10 +202,7 @@ class Gateway:
             try:
                 return await self._run_on_log(partial(journal.append, plan=plan))
             except StaleCheckError:
-                # Fewer events take less time to check. The client sends the others next.
-                fewer = admitted.events[: len(admitted.events) // 4 + 1]
-                if fewer != admitted.events:
-                    admitted = Plan(destination, fewer, None)
+                admitted = admitted.shorten()
         raise build_unavailable_error("The aggregate is being modified concurrently.")
 
     async def _run_on_log(self, work: Work[T]) -> T:
@@ -200,41 +210,52 @@ class Gateway:
             return await self._log.run(work)
         except (ConfigurationError, Problem):
             raise
-        except LandedError as error:  # also an event that only a newer release can read
+        except LandedError as error:
             log_exception(_LOG, error, "Queued events must be sent again", level=logging.WARNING)
             raise build_unavailable_error(str(error)) from error
 
     async def _choose_destination(self, caller: Any, upload: Upload) -> UploadDestination:
         name = upload.name
-        if inspect.iscoroutinefunction(self._key):
-            ref = self._key(caller, name)
-        else:
-            ref = await _call_off_loop(partial(self._key, caller, name))
-        if inspect.isawaitable(ref) and not blocking.is_blocking():
-            ref = await ref
-        if ref is None or ref is False:
-            raise Rejected("not_allowed", f"This user may not access {name!r}.")
-        if not isinstance(ref, Ref):
-            raise ConfigurationError(
-                f"The gateway's key= returned {type(ref).__name__}. It must return an aggregate "
-                "such as lists[name], or None to deny access."
-            )
-        address = self._locate(ref)
+        with deferring_faults("key"):
+            if inspect.iscoroutinefunction(self._key):
+                ref = self._key(caller, name)
+            else:
+                ref = await _call_off_loop(partial(self._call_key, caller, name))
+            if inspect.isawaitable(ref) and not blocking.is_blocking():
+                ref = await ref
+            if ref is None or ref is False:
+                raise Rejected("not_allowed", f"This user may not access {name!r}.")
+            if not isinstance(ref, Ref):
+                raise ConfigurationError(
+                    f"The gateway's key= returned {type(ref).__name__}. It must return an aggregate "
+                    "such as lists[name], or None to deny access."
+                )
+            address = self._locate(ref)
         if address.tenant is not None:  # the key function may have selected another one
             _check_tenant(upload, address.tenant)
         return UploadDestination(ref, address)
 
+    def _call_key(self, caller: Any, name: str) -> Any:
+        with deferring_faults(
+            "key"
+        ):  # on its own thread, because a future cannot carry StopIteration
+            return self._key(caller, name)
+
     def _admit(self, upload: Upload, destination: UploadDestination) -> Plan:
-        """Return the events before the first that is not admitted, and the verdict for that one."""
+        """Return the first events of an upload, and the verdict for the next if it is not admitted."""
         admitted: dict[bytes, Admitted] = {}  # a client can choose UUIDs with equal hashes
         verdict = None
-        for sent_event in upload.events:
+        size = 0
+        for sent_event in take_prefix(upload.events):
             if (id := sent_event.id.bytes) in admitted:
                 continue
             try:
                 admitted[id] = admit(sent_event, destination.address, self._events, upload.user)
             except Rejected as rejection:
                 verdict = to_verdict(sent_event.id, rejection)
+                break
+            size += len(admitted[id].value)
+            if size > DATA_BYTES_MAX:  # upcasts can make the events larger than their request
                 break
         return Plan(destination, list(admitted.values()), verdict)
 
@@ -246,29 +267,32 @@ class Gateway:
             return plan
 
         async def read(executor: CommandExecutor) -> tuple[Folder, FoldedState, int]:
-            latest = await executor.read_latest(destination.address.key)
+            latest = await read_state(executor, destination)
             return executor.folder, latest.state, latest.version
 
         try:
             folder, current, version = await self._run_on_log(read)
-        except Rejected as rejection:  # the aggregate was erased
-            return Plan(destination, [], to_verdict(events[0].id, rejection))
+        except Rejected as rejection:
+            return plan.cut(0, to_verdict(events[0].id, rejection))
+        checked = plan._replace(checked_version=version)
 
-        async def check_all() -> Plan:
+        async def check_prefix() -> Plan:
             state = current
-            for count, admitted in enumerate(events):
+            count = 0
+            for admitted in take_prefix(events):
                 try:
                     destination.ref._check(state.version)
-                    await self._run_check(caller, name, admitted.event, state.state)
-                    state = apply_event(folder, destination, state, build_event(admitted, None))
+                    with deferring_faults("check"):
+                        await self._run_check(caller, name, admitted.event, state.state)
+                    state = await _apply_between_checks(folder, destination, state, admitted)
                 except Rejected as rejection:
-                    verdict = to_verdict(admitted.id, rejection)
-                    return Plan(destination, events[:count], verdict, version)
-            return plan._replace(checked_version=version)
+                    return checked.cut(count, to_verdict(admitted.id, rejection))
+                count += 1
+            return checked.cut(count)
 
         if inspect.iscoroutinefunction(self._check):
-            return await check_all()
-        return await _call_off_loop(lambda: blocking.run_blocking(check_all()))
+            return await check_prefix()
+        return await _call_off_loop(lambda: blocking.run_blocking(check_prefix()))
 
     async def _run_check(self, caller: Any, name: str, event: Event, state: Any) -> None:
         assert self._check is not None
@@ -283,6 +307,17 @@ class Gateway:
                 f"The gateway's check= returned {type(result).__name__}, so the event was not stored. "
                 "Return None to accept an event, and raise Rejected to reject it."
             )
+
+
+async def _apply_between_checks(
+    folder: Folder, destination: UploadDestination, state: FoldedState, admitted: Admitted
+) -> FoldedState:
+    """Call ``apply_event``. After an async check, other requests run first or meanwhile."""
+    if not blocking.is_blocking():
+        if len(admitted.value) > _ON_LOOP_BYTES_MAX:
+            return await asyncio.to_thread(apply_event, folder, destination, state, admitted)
+        await asyncio.sleep(0)
+    return apply_event(folder, destination, state, admitted)
 
 
 async def _call_off_loop(function: Callable[[], T]) -> T:

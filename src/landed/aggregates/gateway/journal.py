@@ -10,7 +10,6 @@ history, and still works after an erasure.
 
 from __future__ import annotations
 
-import logging
 import re
 from collections.abc import Sequence
 from contextlib import aclosing, suppress
@@ -18,13 +17,14 @@ from functools import partial
 from typing import Any, Final, NamedTuple, cast
 from uuid import UUID, uuid4
 
-from landed._internal.config import log_exception
+from landed._internal import blocking
 from landed._internal.errors import ConfigurationError, Rejected
 from landed.aggregates.commands import CommandExecutor, build_erased_error, build_unavailable_error
-from landed.aggregates.gateway.admission import Admitted, to_verdict
+from landed.aggregates.gateway.admission import Admitted, defer_for_fault, take_prefix, to_verdict
 from landed.aggregates.model import EVENT, INTERNAL, UPLOAD, AggregateAddress, Names, Ref
 from landed.aggregates.states import TIMEOUT_S, FoldedState, Folder
 from landed.log.client.base import batches_of
+from landed.log.commands.models import StateAt
 from landed.log.errors import (
     AggregateClosedError,
     AggregateMissingError,
@@ -35,7 +35,6 @@ from landed.log.ids import AggregateKey
 from landed.log.model import Batch, Event, Part, Read, ReadFilters, Write
 from landed.log.offline.protocol import (
     DEFERRED_CODES,
-    NOT_APPLICABLE,
     Upload,
     UploadResult,
     Verdict,
@@ -47,7 +46,6 @@ LOOKUP_IDS_MAX: Final = 5_000
 _CONFLICTS_MAX: Final = 10
 _ID_BYTES: Final = 16
 _CURSOR: Final = re.compile(r"([1-9][0-9]{0,15})\.[0-9a-f]{32}")
-_LOG: Final = logging.getLogger("landed")
 
 
 class UploadDestination(NamedTuple):
@@ -67,6 +65,16 @@ class Plan(NamedTuple):
     """The reason why the event after ``events`` is not among them, if there is one."""
     checked_version: int | None = None
     """The aggregate's version in the log that the application's check has seen, if there is a check."""
+
+    def cut(self, count: int, verdict: Verdict | None = None) -> Plan:
+        """Return the plan for the first ``count`` events. ``verdict`` is that of the next, if known."""
+        if count >= len(self.events):
+            return self
+        return self._replace(events=self.events[:count], verdict=verdict)
+
+    def shorten(self) -> Plan:
+        """Return a plan that takes less time, so that another writer is less likely to come first."""
+        return self.cut(len(self.events) // 4 + 1)
 
 
 class StaleCheckError(Exception):
@@ -140,6 +148,7 @@ class Journal:
                 except VersionConflictError:
                     if (missed_commits := await self.look_up(executor)) is not None:
                         return missed_commits
+                    plan = plan.shorten()
         finally:
             executor.locks.release(held_locks)
         raise build_unavailable_error("The aggregate is being modified concurrently.")
@@ -147,40 +156,31 @@ class Journal:
     async def _write_events(
         self, executor: CommandExecutor, destination: UploadDestination, plan: Plan
     ) -> UploadResult:
-        events = plan.events
-        verdict = plan.verdict
+        first_id = plan.events[0].id
         key = destination.address.key
         entry_id = uuid4()
         try:
-            latest = await executor.read_latest(key)
-        except Rejected as rejection:  # the aggregate was erased
-            return await self._record_verdict(executor, to_verdict(events[0].id, rejection))
+            latest = await read_state(executor, destination)
+        except Rejected as rejection:
+            return await self._record_verdict(executor, to_verdict(first_id, rejection))
         if plan.checked_version not in (None, latest.version):
             raise StaleCheckError
-        state = latest.state
-        new_events = []
-        for admitted in events:
-            # Not the client's id, which it could choose to equal that of another caller's command.
-            event = build_event(admitted, entry_id)
-            try:
-                destination.ref._check(state.version)
-                state = apply_event(executor.folder, destination, state, event)
-            except Rejected as rejection:
-                verdict = to_verdict(admitted.id, rejection)
-                break
-            new_events.append(event)
-        if not new_events:
-            return await self._record_verdict(executor, verdict)
-        ids = [admitted.id for admitted in events[: len(new_events)]]
+        # On a thread, because the client chooses what there is to decode and to apply.
+        plan, state = await blocking.to_thread(
+            partial(_apply_prefix, executor.folder, destination, latest.state, plan)
+        )
+        if not plan.events:
+            return await self._record_verdict(executor, plan.verdict)
+        ids = [admitted.id for admitted in plan.events]
+        # Not the client's id, which it could choose to equal that of another caller's command.
+        new_events = [_build_event(admitted, entry_id) for admitted in plan.events]
         part = Part(key, tuple(new_events), latest.version, True, False)
         write = Write(self._client_id, (part, self._build_entry(entry_id, ids)))
         try:
             await executor.append(write, state)
         except AggregateClosedError:
-            return await self._record_verdict(
-                executor, to_verdict(events[0].id, build_erased_error())
-            )
-        return self._build_result(f"{self._version + 1}.{entry_id.hex}", ids, verdict)
+            return await self._record_verdict(executor, to_verdict(first_id, build_erased_error()))
+        return self._build_result(f"{self._version + 1}.{entry_id.hex}", ids, plan.verdict)
 
     async def _record_verdict(
         self, executor: CommandExecutor, verdict: Verdict | None
@@ -213,20 +213,50 @@ def _format_cursor(entry: Batch) -> str:
     return f"{entry.version}.{entry_id.hex}"
 
 
-def build_event(admitted: Admitted, id: UUID | None) -> Event:
+def _build_event(admitted: Admitted, id: UUID | None) -> Event:
     """Return an admitted event as the log stores it."""
     return Event.new(EVENT, admitted.value, client_seq=0, event_id=id, event_ms=admitted.saved_ms)
 
 
+async def read_state(
+    executor: CommandExecutor, destination: UploadDestination
+) -> StateAt[FoldedState]:
+    """Return an aggregate's current state.
+
+    Raises:
+        Rejected: The aggregate was erased, or this release cannot read it, which defers the event.
+    """
+    address = destination.address
+    try:
+        return await executor.read_latest(address.key)
+    except UndecodableEventError as error:
+        detail = f"The server cannot read the current state of the {address.aggregate.name}."
+        raise defer_for_fault(error, detail) from None
+
+
+def _apply_prefix(
+    folder: Folder, destination: UploadDestination, state: FoldedState, plan: Plan
+) -> tuple[Plan, FoldedState]:
+    """Return the part of a plan that the aggregate takes in one step, and the state after it."""
+    count = 0
+    for admitted in take_prefix(plan.events):
+        try:
+            destination.ref._check(state.version)
+            state = apply_event(folder, destination, state, admitted)
+        except Rejected as rejection:
+            return plan.cut(count, to_verdict(admitted.id, rejection)), state
+        count += 1
+    return plan.cut(count), state
+
+
 def apply_event(
-    folder: Folder, destination: UploadDestination, state: FoldedState, event: Event
+    folder: Folder, destination: UploadDestination, state: FoldedState, admitted: Admitted
 ) -> FoldedState:
     """Return the state after a new event. Raise ``Rejected`` if it would make the aggregate unreadable."""
     address = destination.address
     try:
-        return folder.fold(state, event, address.key)
+        return folder.fold(state, _build_event(admitted, None), address.key)
     except (ConfigurationError, UndecodableEventError) as error:
         name = address.aggregate.name
-        log_exception(_LOG, error, "Deferred a queued event of %s", name)
         detail = f"The event cannot be applied to the current state of the {name}."
-        raise Rejected(NOT_APPLICABLE, detail) from None
+        raise defer_for_fault(error, detail) from None

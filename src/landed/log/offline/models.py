@@ -108,7 +108,10 @@ class QueueLimits:
     run_events_max: int = 256
     """Maximum number of events per request of direct sync. They share one disk flush on each side."""
     upload_events_max: int = 1_000
-    """Maximum number of events per request to the gateway, from 1 to 1,000."""
+    """Maximum number of events per request to the gateway, from 1 to 1,000.
+
+    A value above 200 acts as 200, because the gateway commits no more at once.
+    """
     run_bytes_max: int = 1 * MIB
     """Maximum payload bytes per request. A larger event is sent alone."""
     synced_events_max: int = 1_000

@@ -16,13 +16,18 @@ from landed.log.limits import MIB
 BODY_BYTES_MAX: Final = MIB
 EVENTS_MAX: Final = 1_000
 """The number of events in one request."""
+COMMIT_EVENTS_MAX: Final = 200
+"""The number of events that one request commits. The client sends the others again.
+
+A client that sends ``EVENTS_MAX`` each time needs this many to sync at a third of the unlimited rate.
+"""
 DATA_BYTES_MAX: Final = MIB // 2
 """The size of one event's data."""
 NAME_CHARS_MAX: Final = 255
 NEWER: Final = "newer_than_server"
 """The code of an event that is deferred, because the server does not know it yet."""
 NOT_APPLICABLE: Final = "event_not_applicable"
-"""The code of an event that is deferred, because the application's upcast or ``evolve`` has raised."""
+"""The code of an event that is deferred, because the application's code has failed."""
 DEFERRED_CODES: Final = (NEWER, NOT_APPLICABLE)
 
 

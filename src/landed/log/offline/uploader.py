@@ -17,7 +17,7 @@ from landed._internal import blocking
 from landed._internal.durations import to_seconds
 from landed._internal.instrumentation import EventCallback
 from landed.log.offline.models import QueuedEvent, Run
-from landed.log.offline.protocol import UploadResult
+from landed.log.offline.protocol import COMMIT_EVENTS_MAX, UploadResult
 from landed.log.offline.sender import InThread
 from landed.log.offline.store import QueueStore
 
@@ -153,7 +153,7 @@ class Uploader:
 
     async def _send(self, aggregate: int) -> _SyncAction:
         store = self._store
-        events_max = self._store.limits.upload_events_max
+        events_max = min(store.limits.upload_events_max, COMMIT_EVENTS_MAX)
         size = self._sizes.get(aggregate, events_max)
         upload = await self._in_thread(lambda: store.take_upload(aggregate, size))
         if upload is None:

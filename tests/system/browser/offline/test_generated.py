@@ -70,6 +70,8 @@ COPY = """async (backup) => {
 class Tab:
     """A page, which a reload ends without warning."""
 
+    sends_in_background = True
+
     def __init__(self, device: Device) -> None:
         self.page = device.blank()
 
