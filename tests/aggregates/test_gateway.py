@@ -6,7 +6,7 @@ import asyncio
 import json
 import tracemalloc
 from collections.abc import Iterator, Mapping
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from dataclasses import astuple
 from datetime import UTC, datetime, timedelta
 from enum import StrEnum
@@ -470,6 +470,18 @@ def write_large_events(_events: int) -> list[Event]:
     return [Counted(shelves=(Shelf(frozenset(range(6_000))),)), Unconverted("x" * 999, 999)]
 
 
+@contextmanager
+def measure_peak() -> Iterator[list[int]]:
+    """Yield a list that receives the most bytes that the block has allocated at once."""
+    peak: list[int] = []
+    tracemalloc.start()
+    try:
+        yield peak
+        peak.append(tracemalloc.get_traced_memory()[1])
+    finally:
+        tracemalloc.stop()
+
+
 def test_a_request_commits_a_prefix(shop):
     """The invalid event behind the prefix gets its verdict once it is reached."""
     sent = [*(event() for _ in range(201)), event(data={})]
@@ -562,12 +574,28 @@ def test_the_size_limit_applies_after_each_upcast(open_shop, line, times):
     """The second upcast would shrink the event. The JSON of the first case would have 100 MB."""
     shop = open_shop(evolve=count, events=[Printed])
     shop.send(event("printed", data={"line": "", "times": 1}), name="warm")
-    tracemalloc.start()
-    result = shop.send(event("printed", data={"line": line, "times": times}))
-    _, peak = tracemalloc.get_traced_memory()
-    tracemalloc.stop()
+    with measure_peak() as peak:
+        result = shop.send(event("printed", data={"line": line, "times": times}))
     assert verdict(result) == "too_large"
-    assert peak < 20_000_000
+    assert peak[0] < 20_000_000
+
+
+@pytest.mark.parametrize("member", ["type", "version", "ms"])
+@pytest.mark.parametrize("junk", [[[]] * 200_000, {"a": [[]] * 200_000}], ids=["array", "object"])
+def test_a_malformed_member_is_not_built(shop, member, junk):
+    """The request is decoded on the event loop, and these lists would take 13 MB."""
+    upload = {
+        "user": "ann",
+        "device": str(uuid4()),
+        "name": "a",
+        "events": [event(**{member: junk})],
+    }
+    body = json.dumps(upload).encode()
+    shop.send(event(), name="warm")
+    with measure_peak() as peak:
+        result = shop.http.post("/events", content=body, headers=JSON).json()
+    assert verdict(result) == "invalid_event"
+    assert peak[0] < 6_000_000
 
 
 def test_upcasts_cannot_make_a_write_much_larger_than_a_request(open_shop):

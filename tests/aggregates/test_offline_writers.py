@@ -25,6 +25,12 @@ SAVED_AT = datetime(2024, 5, 1, 12, tzinfo=UTC)
 SAVED_MS = int(SAVED_AT.timestamp()) * 1000
 
 
+@pytest.fixture(autouse=True)
+def without_time_limit(monkeypatch) -> None:
+    """Let one request commit all of its events, also on a busy machine."""
+    monkeypatch.setattr("landed.aggregates.gateway.admission.STEP_S", float("inf"))
+
+
 class Browser:
     """A page that sends its saved events as the JavaScript queue does."""
 

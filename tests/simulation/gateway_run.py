@@ -8,6 +8,7 @@ It is compared with the aggregates' histories after every step, and never looks 
 from __future__ import annotations
 
 import json
+import math
 from collections import Counter, defaultdict
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
@@ -216,7 +217,8 @@ class Server:
         def deliver() -> tuple[int, bytes]:
             client = app.test_client()
             _active_bugs.append(bug)
-            with patch.object(admission, "COMMIT_EVENTS_MAX", PREFIX):
+            # Without a time limit, so that a seed repeats on a busy machine.
+            with patch.multiple(admission, COMMIT_EVENTS_MAX=PREFIX, STEP_S=math.inf):
                 response = client.post(
                     path, data=body, content_type="application/json", headers=headers
                 )

@@ -6,7 +6,7 @@ The gateway appends only if that cursor is current. Otherwise it returns the ids
 
 from __future__ import annotations
 
-from typing import Annotated, Any, Final
+from typing import TYPE_CHECKING, Annotated, Any, Final, TypedDict
 from uuid import UUID
 
 import msgspec
@@ -31,14 +31,30 @@ NOT_APPLICABLE: Final = "event_not_applicable"
 DEFERRED_CODES: Final = (NEWER, NOT_APPLICABLE)
 
 
+class _SkippedArray(msgspec.Struct, array_like=True):
+    pass
+
+
+class _SkippedObject(TypedDict):
+    pass
+
+
+if TYPE_CHECKING:
+    _Scalar = Any  # the gateway checks the type of each
+else:
+    _Scalar = str | int | float | bool | _SkippedArray | _SkippedObject | None
+"""Any JSON value, without the content of an array or an object. Building 1 MiB of nested arrays would
+hold the event loop for half a second."""
+
+
 class SentEvent(msgspec.Struct):
     """One queued event. Only the id is checked here, so that a malformed event gets its own rejection."""
 
     id: UUID
-    type: Any = None
-    version: Any = None
+    type: _Scalar = None
+    version: _Scalar = None
     """The number of upcasts that the event's class had in the client's code."""
-    ms: Any = None
+    ms: _Scalar = None
     """The Unix time at which it was saved, on the client's clock."""
     data: msgspec.Raw = msgspec.Raw(b"null")
 
