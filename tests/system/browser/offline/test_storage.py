@@ -227,22 +227,21 @@ def test_clear_never_deletes_a_saved_event(device, name):
         """async (name) => {
           const ends = [];
           for (const isSame of [true, false]) {
-            for (const moment of ["start", "mark", "deletion"]) {
+            for (const moment of ["start", "check", "deletion"]) {
               const queue = await openOffline();
               const saver = isSame ? queue : await openOffline();
               const saving = Promise.withResolvers();
               const save = () => saving.resolve(saver.save(name, "added", {}).then(() => 1, () => 0));
-              const { getAllKeys } = IDBObjectStore.prototype;
-              const { deleteDatabase } = IDBFactory.prototype;
-              const hook = (owner, method, original) => {
+              const hook = (owner, method) => {
+                const original = owner.prototype[method];
                 owner.prototype[method] = function (...given) {
                   owner.prototype[method] = original;
                   save();
                   return original.apply(this, given);
                 };
               };
-              if (moment === "mark") hook(IDBObjectStore, "getAllKeys", getAllKeys);
-              if (moment === "deletion") hook(IDBFactory, "deleteDatabase", deleteDatabase);
+              if (moment === "check") hook(IDBDatabase, "transaction");
+              if (moment === "deletion") hook(IDBFactory, "deleteDatabase");
               const clearing = queue.clear().catch(() => null);
               if (moment === "start") save();
               const [saved] = await Promise.all([saving.promise, clearing]);
