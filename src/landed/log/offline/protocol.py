@@ -6,7 +6,7 @@ The gateway appends only if that cursor is current. Otherwise it returns the ids
 
 from __future__ import annotations
 
-from typing import Annotated, Any, Final
+from typing import TYPE_CHECKING, Annotated, Any, Final, TypedDict
 from uuid import UUID
 
 import msgspec
@@ -16,24 +16,45 @@ from landed.log.limits import MIB
 BODY_BYTES_MAX: Final = MIB
 EVENTS_MAX: Final = 1_000
 """The number of events in one request."""
+COMMIT_EVENTS_MAX: Final = 200
+"""The number of events that one request commits. The client sends the others again.
+
+A client that sends ``EVENTS_MAX`` each time needs this many to sync at a third of the unlimited rate.
+"""
 DATA_BYTES_MAX: Final = MIB // 2
 """The size of one event's data."""
 NAME_CHARS_MAX: Final = 255
 NEWER: Final = "newer_than_server"
 """The code of an event that is deferred, because the server does not know it yet."""
 NOT_APPLICABLE: Final = "event_not_applicable"
-"""The code of an event that is deferred, because the application's upcast or ``evolve`` has raised."""
+"""The code of an event that is deferred, because the application's code has failed."""
 DEFERRED_CODES: Final = (NEWER, NOT_APPLICABLE)
+
+
+class _SkippedArray(msgspec.Struct, array_like=True):
+    pass
+
+
+class _SkippedObject(TypedDict):
+    pass
+
+
+if TYPE_CHECKING:
+    _Scalar = Any  # the gateway checks the type of each
+else:
+    _Scalar = str | int | float | bool | _SkippedArray | _SkippedObject | None
+"""Any JSON value, without the content of an array or an object. Building 1 MiB of nested arrays would
+hold the event loop for half a second."""
 
 
 class SentEvent(msgspec.Struct):
     """One queued event. Only the id is checked here, so that a malformed event gets its own rejection."""
 
     id: UUID
-    type: Any = None
-    version: Any = None
+    type: _Scalar = None
+    version: _Scalar = None
     """The number of upcasts that the event's class had in the client's code."""
-    ms: Any = None
+    ms: _Scalar = None
     """The Unix time at which it was saved, on the client's clock."""
     data: msgspec.Raw = msgspec.Raw(b"null")
 
