@@ -14,6 +14,8 @@ from landed._internal.errors import ConfigurationError
 MIB = 1024 * 1024
 EVENTS_MAX = 16_384
 """Maximum events per write. Each event blocks the server for a few microseconds."""
+PAGE_EVENTS_MAX = 2_048
+"""Maximum events per page of a read or of the feed. A larger batch has a page of its own."""
 AGGREGATES_MAX = 4_096
 """Maximum aggregates per write or delete."""
 _AT_LEAST_ONE = (

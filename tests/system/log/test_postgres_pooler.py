@@ -51,6 +51,7 @@ def pooler(place: LogDatabase, role: str, path: Path, database: str) -> Iterator
     (path / "pgbouncer.ini").write_text(
         f"[databases]\n{database} = host={place.cluster.sockets} dbname={database} user={role}\n"
         f"[pgbouncer]\nlisten_addr = 127.0.0.1\nlisten_port = {port}\nauth_type = trust\n"
+        f"admin_users = {role}\n"
         f"auth_file = {path / 'users'}\npool_mode = transaction\ndefault_pool_size = 2\n"
         f"unix_socket_dir =\nlogfile = {path / 'log'}\nignore_startup_parameters = extra_float_digits\n",
     )

@@ -748,7 +748,7 @@ class Pool(Log):
 
         Pages can be large, so each has exclusive use of a connection while it is fetched.
         """
-        return batches_of(read, self._read_alone)
+        return batches_of(read, lambda part: self._read_page(part, self._read_alone))
 
     async def _read_alone(self, read: Read) -> Page:
         call = self._cluster.begin(self._policy, None)

@@ -64,9 +64,18 @@ class FeedRead(NamedTuple):
     after: U64
     """Position of the last entry seen, or 0 to read from the start."""
     limit: U64 = 1_000
-    """Maximum number of entries. The page size limit in bytes also applies."""
+    """Maximum number of events, of which Landed's engines return at most 2,048.
+
+    A trim or delete counts as one. A larger batch has a page of its own. The page size limit in bytes
+    also applies.
+    """
     wait_ms: U64 = 0
     """Milliseconds to wait if there is no new entry, capped by the server."""
+
+
+def count_events(batch: Batch | None) -> int:
+    """Return how much of a page's limit an entry uses. A trim or delete has no batch, and counts as one."""
+    return 1 if batch is None else len(batch.events)
 
 
 def selects_batch(filters: ReadFilters, batch: Batch) -> bool:

@@ -597,7 +597,7 @@ class Watches:
                     affected[owner] = None
         for owner in affected:
             owner.deliver()
-        self._loop.call_later(GATHER_S, self._read_feed)
+        self._loop.call_later(GATHER_S if response.is_at_end else 0, self._read_feed)
 
 
 def _names_in(watch: WatchChanges) -> int:

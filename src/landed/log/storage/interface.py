@@ -248,6 +248,8 @@ class LogStore(Protocol):
     ) -> Page | BelowFirstVersion | AggregateMissing:
         """Return one page of an aggregate's events, limited to ``budget`` encoded bytes.
 
+        It has at most ``PAGE_EVENTS_MAX`` events, unless its only batch is larger.
+
         ``head`` gives the aggregate's committed version range, and only events in that range are
         returned. If the events have since been trimmed or deleted, return ``BelowFirstVersion`` or
         ``AggregateMissing``.
@@ -256,7 +258,8 @@ class LogStore(Protocol):
     def feed(self, read: FeedRead, budget: int) -> FeedPage:
         """Return one page of the changes to all aggregates after position ``read.after``.
 
-        The page is limited to about ``budget`` bytes. Trimmed and deleted events are omitted.
+        The page is limited to ``read.limit`` events and about ``budget`` bytes, unless its only entry is
+        larger. Trimmed and deleted events are omitted.
         """
 
     def reclaim(self, *, is_thorough: bool = False) -> int:

@@ -14,7 +14,7 @@ from landed._internal.clock import Clock
 from landed._internal.errors import IncompatibleStorageError, StorageDamagedError
 from landed._internal.instrumentation import EventCallback, ignore_event
 from landed.log.ids import AggregateKey, ClientId
-from landed.log.limits import Limits
+from landed.log.limits import PAGE_EVENTS_MAX, Limits
 from landed.log.model import (
     NEVER,
     AggregateMissing,
@@ -30,7 +30,7 @@ from landed.log.model import (
     Read,
     ReadFilters,
 )
-from landed.log.model.requests import select, selects_batch
+from landed.log.model.requests import count_events, select, selects_batch
 from landed.log.storage.group_commit.writer import GroupCommitWriter
 from landed.log.storage.interface import LogIdentity, Staged, Stored
 
@@ -156,6 +156,7 @@ class MemoryStore:
             end = min(end, filters.to_version)
         batches: list[Batch] = []
         spent = 0
+        events = 0
         with self._lock:
             by_version = self._generations.get((read.key, head.generation), {})
             for version in range(max(filters.from_version, head.first_version), end + 1):
@@ -165,7 +166,8 @@ class MemoryStore:
                 if not _may_select(filters, batch):
                     continue
                 size = _size(batch)
-                if spent and spent + size > budget:
+                events += len(batch.events)
+                if spent and (spent + size > budget or events > PAGE_EVENTS_MAX):
                     return Page(tuple(batches), version)
                 spent += size
                 selected = select(filters, batch)
@@ -201,6 +203,7 @@ class MemoryStore:
         """
         entries: list[FeedEntry] = []
         spent = 0
+        events = 0
         next_after = read.after
         with self._lock:
             start = bisect_right(self._entries, read.after, key=lambda entry: entry.position)
@@ -208,7 +211,8 @@ class MemoryStore:
                 feed_entry = self._feed_entry(self._entries[index])
                 if feed_entry is not None:
                     size = _OVERHEAD if feed_entry.batch is None else _size(feed_entry.batch)
-                    if entries and (len(entries) >= read.limit or spent + size > budget):
+                    events += count_events(feed_entry.batch)
+                    if entries and (events > read.limit or spent + size > budget):
                         return FeedPage(tuple(entries), next_after, False)
                     entries.append(feed_entry)
                     spent += size

@@ -14,7 +14,7 @@ from landed._internal.clock import Clock
 from landed._internal.errors import StorageDamagedError, StorageError
 from landed._internal.instrumentation import EventCallback
 from landed.log.ids import AggregateKey, ClientId
-from landed.log.limits import Limits
+from landed.log.limits import PAGE_EVENTS_MAX, Limits
 from landed.log.model import (
     AggregateMissing,
     BelowFirstVersion,
@@ -30,7 +30,7 @@ from landed.log.model import (
     Read,
     Unknown,
 )
-from landed.log.model.requests import PlainWrite, build_details
+from landed.log.model.requests import PlainWrite, build_details, count_events
 from landed.log.storage.group_commit.scheduling import CommitTiming, run_inline
 from landed.log.storage.group_commit.uncommitted import (
     CacheMiss,
@@ -242,16 +242,18 @@ class RecentEntries:
             for change in staged
             if change.position > read.after
         ]
-        entries = tuple(
-            [
-                FeedEntry(
-                    change.position, change.key, change.kind, change.batch, change.head.version
-                )
-                for change in changes[: read.limit]
-            ]
-        )
+        entries: list[FeedEntry] = []
+        events = 0
+        for change in changes:
+            batch = change.batch
+            events += count_events(batch)
+            if entries and events > read.limit:
+                break
+            entries.append(
+                FeedEntry(change.position, change.key, change.kind, batch, change.head.version)
+            )
         next_after = entries[-1].position if entries else read.after
-        return FeedPage(entries, next_after, len(entries) == len(changes))
+        return FeedPage(tuple(entries), next_after, len(entries) == len(changes))
 
 
 # --- Reads of pages, aggregate details and the feed. They see only durable state.
@@ -504,7 +506,7 @@ class LogReader:
             self._expire(waiter_id)
 
     def _fetch(self, read: FeedRead, callbacks: list[ResponseCallback]) -> None:
-        bounded = read._replace(limit=max(read.limit, 1))
+        bounded = read._replace(limit=min(max(read.limit, 1), PAGE_EVENTS_MAX))
         page = self._recent.page(bounded)
         self._running += 1
         if page is not None:

@@ -72,12 +72,11 @@ from landed.log.storage.postgres.schema import (
 )
 from landed.log.storage.postgres.sessions import (
     LOST_STATEMENT,
-    TIMELINE,
+    SERVER,
     BoundStatement,
     Sessions,
     Statement,
     StatementPipeline,
-    sync_identity,
 )
 
 # --- Validation of a group of changes inside its transaction.
@@ -253,10 +252,10 @@ TRY_LOCK: Final = Statement(
     "ELSE pg_try_advisory_xact_lock(k) END FROM unnest($1::bigint[]) AS k"
 )
 LOAD: Final = Statement(
-    f"SELECT s.xid, s.shift, s.is_here, {', '.join(f'h.{name}' for name in HEAD_COLUMNS)}, "
+    f"SELECT s.xid, s.shift, s.token, {', '.join(f'h.{name}' for name in HEAD_COLUMNS)}, "
     "m.highest_seq, m.row_check FROM "
     "(SELECT pg_current_xact_id()::text::bigint AS xid, shift,"
-    f" timeline = {TIMELINE} AND restore_epoch = ANY($3::bigint[]) AS is_here,"
+    f" {SERVER} AS token,"
     " set_config('statement_timeout', '0', true)"
     " FROM landed.landed_log WHERE only_row OFFSET 0) AS s "
     "CROSS JOIN unnest($1::bytea[], $2::uuid[]) WITH ORDINALITY AS p (key, client, nth) "
@@ -313,7 +312,7 @@ class EpochChangedError(StorageError):
 
 
 class _ServerChangedError(Exception):
-    """The log was restored from a backup, or PostgreSQL failed over, since connecting."""
+    """The server or the log may have been replaced since connecting."""
 
 
 class _LockTimeoutError(Exception):
@@ -353,6 +352,7 @@ class PostgresCommitter:
         self._warnings: list[str] = []
         self.identity: LogIdentity | None = None
         """The identity of the log, as read by the latest connection."""
+        self._token = ""
         self._validated_in: LogIdentity | None = None
         """The identity when the previous group was validated."""
 
@@ -374,7 +374,8 @@ class PostgresCommitter:
                 tries_all = True
             except _ServerChangedError:
                 self._roll_back()
-                self._sync_identity()
+                self.close()  # a new connection checks the server's settings and identity
+                self._on_event("engine.moved", {"database": self._sessions.dsn.label})
             except LOST_STATEMENT:
                 self._roll_back()
                 self._sessions.stop_preparing()
@@ -468,7 +469,9 @@ class PostgresCommitter:
             ConfigurationError, StorageError: See ``Sessions.open_writer``.
         """
         if self._connection is None or self._connection.closed:
-            connection, self.identity, self._commits = self._sessions.open_writer()
+            connection, checked, self._commits = self._sessions.open_writer()
+            self.identity = checked.identity
+            self._token = checked.token
             connection.add_notice_handler(self._on_notice)
             self._connection = connection
             self._exchange = StatementPipeline(connection, prepares=self._sessions.prepares)
@@ -477,6 +480,7 @@ class PostgresCommitter:
     # --- the first round trip
 
     def _validate(self, arrivals: Sequence[WaitingChange], *, tries_all: bool) -> ValidatedGroup:
+        self.connect()  # first, because the locks depend on the log's id
         keys = list({key: None for arrival in arrivals for key in keys_of(arrival.change)})
         pairs = collect_pairs([arrival.change for arrival in arrivals])
         is_exclusive = len(keys) > LOCKS_MAX
@@ -536,8 +540,6 @@ class PostgresCommitter:
         ``waited``, but takes those in ``tried`` only if they are free. Return the loaded rows, and
         a list that says which locks in ``tried`` were acquired.
         """
-        self.connect()
-        assert self.identity is not None
         limits = self._limits
         settings = (
             _ms(limits.lock_wait_s),
@@ -557,7 +559,7 @@ class PostgresCommitter:
             calls.append(BoundStatement(LOCK, (ints(waited), shared)))
         if tried:
             calls.append(BoundStatement(TRY_LOCK, (ints(tried), shared)))
-        calls.append(BoundStatement(LOAD, (*load, ints([self.identity.restore_epoch]))))
+        calls.append(BoundStatement(LOAD, load))
         try:
             rows = self._run(calls)
         except (psycopg.errors.LockNotAvailable, psycopg.errors.QueryCanceled):
@@ -571,9 +573,9 @@ class PostgresCommitter:
         Return the log position after which this transaction's entries start, and the stored
         aggregate versions and client sequence numbers.
         """
-        xid, shift, is_here = rows[0][:3]
-        if not is_here:
+        if not rows or rows[0][2] != self._token:
             raise _ServerChangedError
+        xid, shift = rows[0][:2]
         self._xid = xid
         transaction_number = xid + shift
         if transaction_number > TRANSACTIONS_MAX:
@@ -681,15 +683,6 @@ class PostgresCommitter:
                 self._run([BoundStatement(ROLLBACK)])
                 return
         self.close()
-
-    def _sync_identity(self) -> None:
-        connection = self.connect()
-        try:
-            self.identity = sync_identity(connection, self._limits)
-        except StorageError:
-            self.close()
-            raise
-        self._on_event("engine.moved", {"database": self._sessions.dsn.label})
 
 
 def _ms(seconds: float) -> bytes:

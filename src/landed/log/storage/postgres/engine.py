@@ -116,8 +116,8 @@ class PostgresEngine:
         self._is_stuck = False
         self._position = 0
         self._written_at_s = time.monotonic()
-        self._newer: dict[LogIdentity, LogIdentity] = {}
-        """What a read has found, for as long as the commit connection has the older identity."""
+        self._position_in: LogIdentity | None = None
+        """The identity of the log that ``_position`` belongs to."""
         self._drained: asyncio.Future[None] | None = None
         self._closed: asyncio.Future[None] | None = None
 
@@ -137,7 +137,6 @@ class PostgresEngine:
             on_event=self._on_event,
             on_finished=self._check_drained,
             on_position=self._advance_position,
-            on_epoch=self._record_epoch,
         )
         self._committer = PostgresCommitter(
             self._sessions,
@@ -152,6 +151,7 @@ class PostgresEngine:
             self._readers.shut_down()
             self._writer.shutdown(wait=True)
             raise
+        self._position_in = self.identity
         self._reclaimer = Reclaimer(
             lambda: reclaim(self._committer.connect()),
             self._writer,
@@ -173,8 +173,8 @@ class PostgresEngine:
     @property
     def identity(self) -> LogIdentity:
         """The log's UUID, and the number of times that the log was restored from a backup."""
-        assert self._committer.identity is not None, "call open() first"
-        return self._newer.get(self._committer.identity, self._committer.identity)
+        assert self._sessions.checked is not None, "call open() first"
+        return self._sessions.checked.identity
 
     @property
     def position(self) -> int:
@@ -498,12 +498,12 @@ class PostgresEngine:
         if any(staged.batch is None for staged in group.staged):
             self._reclaimer.expect()
 
-    def _record_epoch(self, epoch: int) -> None:
-        identity = self._committer.identity
-        if identity is not None and epoch > self.identity.restore_epoch:
-            self._newer = {identity: LogIdentity(identity.log_id, epoch)}
-
     def _advance_position(self, position: int) -> None:
+        checked = self._sessions.checked
+        if checked is not None and checked.identity != self._position_in:
+            # A restored log may end earlier, and its readers would seem to be behind.
+            self._position_in = checked.identity
+            self._position = checked.highest
         self._position = max(self._position, position)
 
     # --- shutdown

@@ -112,7 +112,7 @@ class LogLoader:
         """Commit the log and return its identity."""
         # The row names no cluster, so this sees a restore: it raises the epoch, and moves new
         # positions beyond the copied ones.
-        identity = sync_identity(self._connection, self._sharding)
+        identity = sync_identity(self._connection, self._sharding).identity
         self._connection.execute("SET LOCAL synchronous_commit = on")
         self._phase = TransactionPhase.COMMITTING
         self._connection.execute("COMMIT")

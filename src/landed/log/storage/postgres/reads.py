@@ -8,6 +8,7 @@ import time
 from collections import deque
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
 from functools import lru_cache, partial
 from typing import Any, Final, NamedTuple
 from uuid import UUID
@@ -17,7 +18,7 @@ import psycopg
 from landed._internal.errors import StorageDamagedError, StorageError
 from landed._internal.instrumentation import EventCallback
 from landed.log.ids import AggregateKey
-from landed.log.limits import Limits
+from landed.log.limits import PAGE_EVENTS_MAX, Limits
 from landed.log.model import (
     NEVER,
     AggregateMissing,
@@ -55,6 +56,7 @@ from landed.log.storage.postgres.schema import (
 )
 from landed.log.storage.postgres.sessions import (
     LOST_STATEMENT,
+    SERVER,
     BoundStatement,
     Sessions,
     Statement,
@@ -68,8 +70,6 @@ VERSIONS_MAX: Final = 16_384
 
 The page then ends with a cursor, even if it is empty (rule R10).
 """
-ROWS_MAX: Final = 2_048
-"""Maximum batches per page."""
 
 _HEADS: Final = ", ".join(f"h.{name}" for name in HEAD_COLUMNS)
 _ENTRIES: Final = ", ".join(f"e.{name}" for name in ENTRY_COLUMNS)
@@ -78,12 +78,15 @@ _HEAD_OF: Final = Statement(
 )
 _PAGE: Final = (
     f"SELECT {_HEADS}, e.found, {_ENTRIES} FROM landed.landed_log_heads AS h LEFT JOIN LATERAL ("
-    "SELECT *, sum(size) OVER (ORDER BY version) AS total, count(*) OVER () AS found FROM ("
+    "SELECT *, sum(size) OVER w AS total, sum(event_count) OVER w AS events, "
+    "row_number() OVER w AS nth, count(*) OVER () AS found FROM ("
     "SELECT * FROM landed.landed_log_entries WHERE kind = 1 AND number = h.number "
     "AND generation = h.generation AND h.lifecycle = 1 "
     "AND version >= greatest(h.first_version, $2::bigint) AND version <= least(h.version, $3::bigint)"
-    f"{{conditions}} ORDER BY version LIMIT {ROWS_MAX}) AS chosen) AS e "
-    "ON e.total <= $4::bigint OR e.total = e.size WHERE h.key = $1::bytea ORDER BY e.version"
+    f"{{conditions}} ORDER BY version LIMIT {PAGE_EVENTS_MAX}) AS chosen "
+    "WINDOW w AS (ORDER BY version)) AS e "
+    f"ON e.total <= $4::bigint AND e.events <= {PAGE_EVENTS_MAX} OR e.nth = 1 "
+    "WHERE h.key = $1::bytea ORDER BY e.version"
 )
 """Every row includes the head, because two statements would see different snapshots."""
 BELOW: Final = (
@@ -95,21 +98,16 @@ Every transaction with a lower id has ended, and its commits are visible in the 
 """
 _FEED: Final = Statement(
     f"SELECT e.found, {_HEADS}, {_ENTRIES} FROM ("
-    "SELECT *, sum(size) OVER (ORDER BY position) AS total, count(*) OVER () AS found FROM ("
+    "SELECT *, sum(size) OVER w AS total, sum(greatest(event_count, 1)) OVER w AS events, "
+    "row_number() OVER w AS nth, count(*) OVER () AS found FROM ("
     "SELECT * FROM landed.landed_log_entries WHERE position > $1::bigint "
     f"AND position < (SELECT {BELOW} FROM landed.landed_log WHERE only_row) "
-    "ORDER BY position LIMIT $2::bigint) AS chosen) AS e "
+    "ORDER BY position LIMIT $2::bigint + 1) AS chosen WINDOW w AS (ORDER BY position)) AS e "
     "JOIN landed.landed_log_heads AS h ON h.number = e.number "
-    "WHERE e.total <= $3::bigint OR e.total = e.size ORDER BY e.position"
+    "WHERE e.total <= $3::bigint AND e.events <= $2::bigint OR e.nth = 1 ORDER BY e.position"
 )
-_HIGHEST: Final = Statement(
-    "SELECT (SELECT coalesce(max(position), 0) FROM landed.landed_log_entries), restore_epoch "
-    "FROM landed.landed_log WHERE only_row"
-)
-"""Includes entries that the feed does not show yet, so that a reader can tell that it is behind.
-
-A process that never writes learns of a restore only from the epoch.
-"""
+_HIGHEST: Final = Statement("SELECT coalesce(max(position), 0) FROM landed.landed_log_entries")
+"""Includes entries that the feed does not show yet, so that a reader can tell that it is behind."""
 NEWEST: Final = (
     "SELECT position, server_ms FROM landed.landed_log_entries "
     f"WHERE position < (SELECT {BELOW} FROM landed.landed_log WHERE only_row) ORDER BY position DESC LIMIT 1"
@@ -205,7 +203,8 @@ def decode_page(
                 "events. Restore the log from a backup."
             )
         batch_count += 1
-        if batch_count == len(rows) and (row[HEAD_WIDTH] > batch_count or batch_count == ROWS_MAX):
+        may_have_more = row[HEAD_WIDTH] > batch_count or batch_count == PAGE_EVENTS_MAX
+        if batch_count == len(rows) and may_have_more:
             next_version = entry.version + 1 if entry.version < end else None
         selected = select(filters, entry.batch)
         if selected is not None:
@@ -227,10 +226,10 @@ def decode_details(key: AggregateKey, rows: Sequence[Sequence[Any]]) -> Details 
 def feed_call(read: FeedRead, budget: int) -> BoundStatement:
     """Build the SQL query for one page of the changes to all aggregates, in log order.
 
-    It selects one extra row to detect whether another page follows.
+    It counts one extra row to detect whether another page follows.
     """
-    rows = min(max(read.limit, 1), ROWS_MAX) + 1
-    return BoundStatement(_FEED, (_int(read.after), _int(rows), _int(budget)))
+    limit = min(max(read.limit, 1), PAGE_EVENTS_MAX)
+    return BoundStatement(_FEED, (_int(read.after), _int(limit), _int(budget)))
 
 
 def decode_feed_page(read: FeedRead, rows: Sequence[Sequence[Any]]) -> FeedPage:
@@ -241,12 +240,9 @@ def decode_feed_page(read: FeedRead, rows: Sequence[Sequence[Any]]) -> FeedPage:
     Raises:
         StorageDamagedError: The first entry is corrupt.
     """
-    limit = min(max(read.limit, 1), ROWS_MAX)
     entries: list[FeedEntry] = []
     next_after = read.after
     for index, row in enumerate(rows):
-        if index == limit:
-            return FeedPage(tuple(entries), next_after, False)
         try:
             head = decode_head(row[1 : 1 + HEAD_WIDTH])
             entry = decode_entry(row[1 + HEAD_WIDTH :])
@@ -296,8 +292,8 @@ def _check_contiguous(read: Read, end: int, batch_count: int, next_version: int 
 
 # --- Reads of pages, aggregate details and the feed, always from the database.
 
-_BEGIN: Final = Statement(f"SELECT {SET_LOCALLY}")
-"""Statements in one pipeline share an implicit transaction, so these settings apply to all."""
+_BEGIN: Final = Statement(f"SELECT (SELECT {SERVER} FROM landed.landed_log), {SET_LOCALLY}")
+"""Statements in one pipeline share an implicit transaction, so the server and settings apply to all."""
 
 ReadRequest = Read | GetDetails | FeedRead
 
@@ -324,7 +320,6 @@ class Readers:
         on_event: EventCallback,
         on_finished: Callable[[], None],
         on_position: Callable[[int], None],
-        on_epoch: Callable[[int], None],
     ) -> None:
         """Create the pool of read connections, without connecting yet.
 
@@ -332,14 +327,12 @@ class Readers:
             on_finished: Called after each batch of reads.
             on_position: Called after a read that continues from earlier ones, with the highest log
                 position that was seen.
-            on_epoch: Called with the stored restore epoch, before such a read is answered.
         """
         self._sessions = sessions
         self._limits = limits
         self._on_event = on_event
         self._on_finished = on_finished
         self._on_position = on_position
-        self._on_epoch = on_epoch
         self._loop = asyncio.get_running_loop()
         self._executor = ThreadPoolExecutor(limits.readers_max, "landed-read")
         # deque.pop and deque.append are atomic, so threads can share the pool.
@@ -442,21 +435,21 @@ class Readers:
     def _read(self, requests: Sequence[ReadRequest]) -> list[LogResponse]:
         """Run read requests in one round trip to PostgreSQL, and return their responses in order.
 
-        The queries are retried once if the connection was lost, and once if a pooler has lost their
-        prepared statements.
+        The queries are retried once if the connection was lost, once if a pooler has lost their
+        prepared statements, and once if the server has changed.
         """
         budget = self._limits.max_response_size
         within_s = 4 * self._limits.commit_wait_s
         calls = [_build_query(request, budget) for request in requests]
-        needs_epoch = any(map(_needs_epoch, requests))
-        if needs_epoch:
+        needs_position = any(map(_needs_position, requests))
+        if needs_position:
             calls.append(BoundStatement(_HIGHEST))
         has_reconnected = False
-        for _ in range(3):
+        for _ in range(4):
             exchange = self._borrow()
             self._busy.add(exchange)
             try:
-                results = exchange.run([BoundStatement(_BEGIN), *calls], within_s=within_s)[1:]
+                begun, *results = exchange.run([BoundStatement(_BEGIN), *calls], within_s=within_s)
             except psycopg.Error as error:
                 exchange.close()
                 if isinstance(error, LOST_STATEMENT):
@@ -471,11 +464,17 @@ class Readers:
                     has_reconnected = True
                 self._close_idle()
             else:
+                checked = self._sessions.checked
+                if checked is None or begun[0][0] != checked.token:
+                    # A process that never writes must notice too, or its feed would stay empty.
+                    exchange.close()
+                    with closing(self._sessions.open_reader()) as connection:
+                        self._sessions.check_identity(connection)
+                    continue
                 self._idle.append((exchange, time.monotonic()))
-                if needs_epoch:
-                    ((position, epoch),) = results.pop()
+                if needs_position:
+                    ((position,),) = results.pop()
                     self._loop.call_soon_threadsafe(self._on_position, position)
-                    self._loop.call_soon_threadsafe(self._on_epoch, epoch)
                 return [
                     _decode_response(request, rows)
                     for request, rows in zip(requests, results, strict=True)
@@ -483,8 +482,9 @@ class Readers:
             finally:
                 self._busy.discard(exchange)
         raise StorageError(
-            "Reading failed because the connection pooler does not support prepared statements. "
-            "Add ?prepare=off to the URL."
+            "Reading failed, because the database server changed during every attempt, or the "
+            "connection pooler does not support prepared statements. For such a pooler, add "
+            "?prepare=off to the URL."
         )
 
     def _borrow(self) -> StatementPipeline:
@@ -543,8 +543,8 @@ class Readers:
         done(FeedPage((), read.after, True))
 
 
-def _needs_epoch(request: ReadRequest) -> bool:
-    """Return whether a read continues from earlier ones, whose events a restore may have lost."""
+def _needs_position(request: ReadRequest) -> bool:
+    """Return whether a read continues from earlier ones, so that its caller may be behind."""
     if isinstance(request, Read):
         return request.filters.from_version > 1
     return isinstance(request, FeedRead) and not request.wait_ms

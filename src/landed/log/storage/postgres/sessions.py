@@ -251,9 +251,22 @@ class StatementPipeline:
 #   diverged, so ``restore_epoch`` is also incremented.
 #
 # The feed order therefore never changes, and no cursor is ahead of a future entry.
+#
+# A pooler can replace the server under an open connection. So each read and each write compares
+# ``SERVER`` with its value at the last ``sync_identity``, in its own transaction.
 
-TIMELINE: Final = "left(pg_walfile_name(pg_current_wal_insert_lsn()), 8)"
-"""SQL expression for the primary's current timeline."""
+_TIMELINE: Final = (
+    "pg_catalog.left(pg_catalog.pg_walfile_name(pg_catalog.pg_current_wal_insert_lsn()), 8)"
+)
+SERVER: Final = (
+    "pg_catalog.concat_ws('/', extract(epoch FROM pg_catalog.pg_postmaster_start_time()), "
+    f"{_TIMELINE}, tableoid, log_id, restore_epoch, cluster, table_oid, timeline, shift)"
+)
+"""SQL expression on ``landed_log`` that changes whenever the server or the log may be another one.
+
+It has the server's start time instead of the cluster's id, which is read from a file, and which some
+roles may not read.
+"""
 
 IDENTITY_LOCK: Final = 0x6C64_6C6F_6770_6C61
 """The advisory lock that serializes ``sync_identity``."""
@@ -262,7 +275,7 @@ _STORED_IDENTITY: Final = (
     "FROM landed.landed_log"
 )
 _NOW: Final = (
-    f"SELECT {TIMELINE}, 'landed.landed_log'::regclass::oid::bigint, pg_current_xact_id()::text::bigint, "
+    f"SELECT {_TIMELINE}, 'landed.landed_log'::regclass::oid::bigint, pg_current_xact_id()::text::bigint, "
     "coalesce((SELECT max(position) FROM landed.landed_log_entries), 0)"
 )
 
@@ -278,12 +291,26 @@ class _StoredIdentity(NamedTuple):
     shift: int
 
 
-def sync_identity(connection: psycopg.Connection[Any], limits: Limits) -> LogIdentity:
+class CheckedServer(NamedTuple):
+    """What ``sync_identity`` has found."""
+
+    identity: LogIdentity
+    token: str
+    """The value of ``SERVER``. The identity is valid in a transaction that sees the same value."""
+    highest: int
+    """The highest stored position."""
+
+
+def sync_identity(
+    connection: psycopg.Connection[Any], limits: Limits, known: LogIdentity | None = None
+) -> CheckedServer:
     """Detect a database restore or failover, and return the log's UUID and restore counter.
 
     The current server is compared with the one recorded in the ``landed_log`` row, which is
     created if it is missing. A restore increments the counter. After a restore or a failover,
     new log positions skip ahead, so that no earlier position is reused. See rule G3 in docs/development/rules.
+
+    ``known`` is the identity that this process saw last. A backup may have a lower counter.
 
     Raises:
         IncompatibleStorageError: The sharding settings differ, or the log's positions are exhausted.
@@ -305,11 +332,22 @@ def sync_identity(connection: psycopg.Connection[Any], limits: Limits) -> LogIde
             assert now is not None
             timeline, table_oid, xid, highest = now
             if stored is None:
-                return _create_identity(connection, limits, cluster, table_oid, timeline)
-            is_copy = (stored.cluster, stored.table_oid) != (cluster, table_oid)
-            restore_epoch = stored.restore_epoch + 1 if is_copy else stored.restore_epoch
-            identity = LogIdentity(stored.log_id, restore_epoch)
-            if is_copy or stored.timeline != timeline:
+                identity = _create_identity(connection, limits, cluster, table_oid, timeline)
+                return CheckedServer(identity, _read_token(connection), highest)
+            is_promoted = stored.timeline != timeline
+            is_copy = (
+                stored.table_oid != table_oid
+                or cluster not in ("", stored.cluster)
+                # Two clusters can give a table the same OID, but transaction ids never go back in one.
+                or (not is_promoted and xid + stored.shift < highest >> ORDINAL_BITS)
+            )
+            identity = LogIdentity(stored.log_id, stored.restore_epoch)
+            if is_copy:
+                seen_epoch = known.restore_epoch if known and known.log_id == stored.log_id else 0
+                identity = LogIdentity(stored.log_id, max(stored.restore_epoch, seen_epoch) + 1)
+            else:
+                cluster = stored.cluster  # another role may be able to read it
+            if is_copy or is_promoted:
                 shift = max(highest >> ORDINAL_BITS, xid + stored.shift) + MARGIN - xid
                 if xid + shift + MARGIN > TRANSACTIONS_MAX:
                     raise IncompatibleStorageError(
@@ -322,9 +360,14 @@ def sync_identity(connection: psycopg.Connection[Any], limits: Limits) -> LogIde
                     "timeline = %s, shift = %s",
                     (identity.restore_epoch, cluster, table_oid, timeline, shift),
                 )
-            return identity
+            return CheckedServer(identity, _read_token(connection), highest)
     except psycopg.Error as error:
         raise storage_error(error, TransactionPhase.WORKING, doing="opening the log") from error
+
+
+def _read_token(connection: psycopg.Connection[Any]) -> str:
+    ((token,),) = connection.execute(f"SELECT {SERVER} FROM landed.landed_log").fetchall()
+    return str(token)
 
 
 def _create_identity(
@@ -342,7 +385,7 @@ def _create_identity(
 def _read_cluster_id(connection: psycopg.Connection[Any]) -> str:
     """Return the PostgreSQL cluster's id, or an empty string if the role may not read it.
 
-    Without the id, a restore is detected by a change in the table's OID.
+    Without the id, a restore is detected by a change in the table's OID, or by lower transaction ids.
     """
     try:
         with connection.transaction():
@@ -398,9 +441,11 @@ class Sessions:
         )
         self.prepares = _parse_flag(dsn, "prepare", default=True)
         """Whether statements are prepared."""
+        self.checked: CheckedServer | None = None
+        """The result of the latest check of the server, by a reader or by the writer."""
         self._is_first = True
 
-    def open_writer(self) -> tuple[psycopg.Connection[Any], LogIdentity, str]:
+    def open_writer(self) -> tuple[psycopg.Connection[Any], CheckedServer, str]:
         """Open a connection for commits. The first call also migrates the schema.
 
         Returns:
@@ -421,7 +466,7 @@ class Sessions:
                 may_migrate = _parse_flag(self.dsn, "migrate", default=True)
                 migrate(connection, PART, STEPS, is_allowed=may_migrate)
                 check_privileges(connection, RIGHTS, may_only_read=True)
-            identity = sync_identity(connection, self._limits)
+            checked = self.check_identity(connection)
         except BaseException:
             connection.close()
             raise
@@ -431,7 +476,14 @@ class Sessions:
                 "engine.opened",
                 {"database": self.dsn.label, "acknowledged": describe_durability(server)},
             )
-        return connection, identity, commits
+        return connection, checked, commits
+
+    def check_identity(self, connection: psycopg.Connection[Any]) -> CheckedServer:
+        """Call ``sync_identity``, and store its result in ``checked``."""
+        known = None if self.checked is None else self.checked.identity
+        checked = sync_identity(connection, self._limits, known)
+        self.checked = checked
+        return checked
 
     def open_reader(self) -> psycopg.Connection[Any]:
         """Open a connection for reads.

@@ -12,7 +12,7 @@ from typing import Any, Final
 
 from landed._internal.errors import IncompatibleStorageError, StorageDamagedError
 from landed.log.ids import AggregateKey, ClientId
-from landed.log.limits import MIB, Limits
+from landed.log.limits import MIB, PAGE_EVENTS_MAX, Limits
 from landed.log.model import (
     AggregateMissing,
     Batch,
@@ -26,7 +26,7 @@ from landed.log.model import (
     Page,
     Read,
 )
-from landed.log.model.requests import select, selects_batch
+from landed.log.model.requests import count_events, select, selects_batch
 from landed.log.protocol.codec import decode_events
 from landed.log.storage.interface import LogIdentity, Staged, Stored
 from landed.log.storage.sqlite.file import LogFile
@@ -147,6 +147,7 @@ class SqliteStore:
         end = head.version if filters.to_version is None else min(head.version, filters.to_version)
         batches: list[Batch] = []
         spent = 0
+        events = 0
         skipped = 0
         with self._file.reading() as db:
             row = _find_head(db, read.key)
@@ -169,7 +170,9 @@ class SqliteStore:
                     batch = Batch(version, *decode_ids(client, user), server_ms, ())
                     if selects_batch(filters, batch):
                         selected = select(filters, Batch(*batch[:4], decode_events(body)))
-                    is_page_full = selected is not None and spent > 0 and spent + size > budget
+                    events += 0 if selected is None else len(selected.events)
+                    is_too_large = spent + size > budget or events > PAGE_EVENTS_MAX
+                    is_page_full = selected is not None and spent > 0 and is_too_large
                     if skipped > SCANNED_BYTES_MAX or is_page_full:
                         return Page(tuple(batches), version)
                     if selected is None:
@@ -195,6 +198,7 @@ class SqliteStore:
         """
         entries: list[FeedEntry] = []
         spent = 0
+        events = 0
         after = read.after
         with self._file.reading() as db, closing(db.execute(_FEED, (after,))) as rows:
             for packed, *entry in rows:
@@ -206,13 +210,16 @@ class SqliteStore:
                     return FeedPage(tuple(entries), after, False)
                 position, kind, version, client, user, server_ms, _, body = entry
                 spent += ENTRY_BYTES + len(body or b"")
-                if entries and (len(entries) >= read.limit or spent > budget):
+                if entries and (events >= read.limit or spent > budget):
                     return FeedPage(tuple(entries), after, False)
                 batch = None
                 if kind == FeedKind.WRITTEN:
                     batch = Batch(
                         version, *decode_ids(client, user), server_ms, decode_events(body)
                     )
+                events += count_events(batch)
+                if entries and events > read.limit:
+                    return FeedPage(tuple(entries), after, False)
                 key = AggregateKey.from_packed(packed)
                 entries.append(FeedEntry(position, key, FeedKind(kind), batch, version))
                 after = position
