@@ -18,7 +18,7 @@ import msgspec
 from sqlalchemy import Connection
 
 from landed._internal.clock import SystemClock
-from landed._internal.errors import ConfigurationError
+from landed._internal.errors import ConfigurationError, LandedError
 from landed._internal.instrumentation import EventCallback
 from landed.aggregates.commands import CommandExecutor
 from landed.aggregates.events import (
@@ -41,9 +41,11 @@ from landed.inbox.events import Verified
 from landed.inbox.receipts import NewReceipt, new_receipt, store_receipts
 from landed.inbox.registry import add_source, routes_of, sources_of
 from landed.log.client.base import LogInfo
+from landed.log.client.page_size import PageSize
 from landed.log.errors import NoFeedError, UndecodableEventError
 from landed.log.ids import AggregateKey
 from landed.log.model import Batch, FeedEntry, FeedPage, FeedRead
+from landed.log.model.requests import count_events
 from landed.worker.definitions.registry import Handler, ReceivedEvent, Registry
 from landed.worker.definitions.signatures import FunctionSpec, check_strings
 from landed.worker.runtime import Runtime
@@ -52,7 +54,7 @@ from landed.worker.store.subscriptions import Subscription, event_topic, handler
 F = TypeVar("F", bound=Callable[..., Any])
 
 PAGE: Final = 200
-"""Feed entries per transaction."""
+"""Events per transaction. A larger write takes several."""
 _LOG: Final = logging.getLogger("landed")
 
 
@@ -67,6 +69,35 @@ class _Cursor(msgspec.Struct):
     after: int = 0
     newest_ms: int = 0
     """No entry up to ``after`` is newer. A restore can reuse positions, but not times."""
+    begun: tuple[int, int] = (0, 0)
+    """The position of a later entry that did not fit a page, and the number of its queued events.
+
+    A release without this field reads that entry again, and the inbox drops the duplicates.
+    """
+
+    def advance(
+        self, entries: Sequence[FeedEntry], next_after: int, events_max: int
+    ) -> list[FeedEntry]:
+        """Move past up to ``events_max`` events of a page, and return the entries with those events."""
+        taken: list[FeedEntry] = []
+        for entry in entries:
+            if events_max <= 0:
+                return taken
+            batch = entry.batch
+            if batch is not None:
+                start = self.begun[1] if self.begun[0] == entry.position else 0
+                end = start + events_max
+                part = batch._replace(events=batch.events[start:end])
+                taken.append(entry._replace(batch=part))
+                if end < len(batch.events):
+                    self.begun = entry.position, end
+                    return taken
+                self.newest_ms = max(self.newest_ms, batch.server_ms)
+                batch = part
+            events_max -= count_events(batch)
+            self.after = entry.position
+        self.after = next_after
+        return taken
 
     def has_passed(self, entry: FeedEntry) -> bool:
         is_newer = entry.batch is not None and entry.batch.server_ms > self.newest_ms
@@ -264,12 +295,18 @@ class _FeedFollower:
         self._registry = registry
         self._database = database
         self._on_event = on_event
+        # A database's timeout cannot always be told from an outage, after which small pages cost little.
+        self._page_size = PageSize(PAGE, LandedError, TimeoutError)
 
     async def run_once(self) -> int:
         """Read the log's next page of changes, and queue its events for their handlers.
 
         Return the number of changes processed (at least 1), or 0 if there was nothing new.
         """
+        with self._page_size.adapting():
+            return await self._queue_page()
+
+    async def _queue_page(self) -> int:
         info = await self._log.run_on_log(lambda log: log.info())
         stored = await self._database.read(lambda db: receipts.load_cursor(db.conn, SOURCE))
         cursor = _decode_cursor(stored)
@@ -277,13 +314,13 @@ class _FeedFollower:
         entries: Sequence[FeedEntry] = ()
         if cursor.log not in (None, (info.log_id, info.restore_epoch)):
             cursor.after = await self._find_fork(cursor)
+            cursor.begun = (0, 0)  # a restored log may have another entry at that position
         else:
             page = await self._read_page(cursor.after)
             if page.next_after <= cursor.after or await is_restored(self._log, info):
                 return 0
-            entries, cursor.after = await self._finish_erasure(page)
-            times = [entry.batch.server_ms for entry in entries if entry.batch is not None]
-            cursor.newest_ms = max([cursor.newest_ms, *times])
+            entries, next_after = await self._finish_erasure(page)
+            entries = cursor.advance(entries, next_after, self._page_size.current)
         cursor.log = (info.log_id, info.restore_epoch)
 
         def store(db: AppConnection) -> None:
@@ -315,7 +352,8 @@ class _FeedFollower:
         return page.entries, page.next_after
 
     async def _read_page(self, after: int) -> FeedPage:
-        return await self._log.run_on_log(lambda log: log.feed(FeedRead(after, PAGE)))
+        read = FeedRead(after, self._page_size.current)
+        return await self._log.run_on_log(lambda log: log.feed(read))
 
     async def _find_fork(self, cursor: _Cursor) -> int:
         """Return the log position at which event delivery resumes after a restore from a backup.

@@ -30,6 +30,7 @@ from landed.aggregates.shared_log import SharedLog
 from landed.db.connection import AppConnection, is_outage, is_retryable
 from landed.db.database import Database
 from landed.log.client.base import LogInfo
+from landed.log.client.page_size import PageSize
 from landed.log.errors import UndecodableEventError
 from landed.log.model import Batch, FeedEntry, FeedKind, FeedPage, FeedRead
 from landed.worker.definitions.attempt_scope import HandlerError
@@ -46,7 +47,7 @@ from landed.worker.store.projection_cursors import AppliedVersion, ProjectionCur
 from landed.worker.transaction.sessions import Cause, check_finished, running_projection
 
 PAGE: Final = 500
-"""Feed entries per read. A command has one for each of its aggregates, and one for its key."""
+"""Events per read, with one for each command's key. A page is extended to the end of a command."""
 TIMEOUT_S: Final = 30.0
 ERASED: Final = "<erased>"
 """The event name under which the functions for an erasure are registered."""
@@ -367,6 +368,7 @@ class Projector:
         )
         self._handler = Handler(name=self.name, function=runtime.wrap_handler(spec, _call_work))
         self._is_async = spec.is_async
+        self._page_size = PageSize(PAGE, LandedError, TimeoutError)
         self._writes_max = PAGE
         self._pause_ms = _PAUSE_FIRST_MS
         self._paused = (-1, 0.0)
@@ -392,7 +394,8 @@ class Projector:
             return 0
         self.failure = None
         try:
-            count = await self._advance()
+            with self._page_size.adapting():
+                count = await self._advance()
         except _StopError as stop:
             await self._report(stop)
             return 0
@@ -513,7 +516,7 @@ class Projector:
 
     async def _read_commands(self) -> FeedPage:
         """Read a page of the feed that does not end in the middle of a command."""
-        page = await self._read(self._cursor.state.after, PAGE)
+        page = await self._read(self._cursor.state.after, self._page_size.current)
         entries = page.entries
         while entries and not page.is_at_end:
             last = _request_of(entries[-1])
@@ -521,7 +524,7 @@ class Projector:
             if complete:
                 entries = entries[: complete[-1] + 1]
                 return FeedPage(entries, entries[-1].position, False)
-            page = await self._read(page.next_after, PAGE)
+            page = await self._read(page.next_after, self._page_size.current)
             entries += page.entries
         return page._replace(entries=entries)
 
