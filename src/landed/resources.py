@@ -7,8 +7,8 @@ from __future__ import annotations
 
 import asyncio
 import threading
-from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
-from contextlib import AbstractAsyncContextManager, AsyncExitStack, asynccontextmanager
+from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Mapping
+from contextlib import AbstractAsyncContextManager, AsyncExitStack, asynccontextmanager, nullcontext
 from dataclasses import dataclass
 from datetime import timedelta
 from functools import cached_property, partial
@@ -125,6 +125,12 @@ class StoreHooks(NamedTuple):
     find_history: FindHistory
     find_id: Callable[[str], UUID | None]
     """Returns the id under which the audit log names an aggregate such as ``account/42``."""
+    guard_startup: Callable[[], AbstractAsyncContextManager[None]]
+    """Rejects a release that has renamed something in the log, and records one that has started."""
+    check_release: Callable[[], Coroutine[Any, Any, list[str]]]
+    """Returns the reasons for which it would reject this release."""
+    confirm_change: Callable[[str], Coroutine[Any, Any, bool]]
+    """Accepts the change of a name such as ``aggregate card``, and returns whether the log knows it."""
 
 
 class Resources:
@@ -358,9 +364,13 @@ class Resources:
             await asyncio.to_thread(self._reopen)
         self.runtime.load_secrets(ENVIRON)
         policy_of(self.runtime.registry)
-        await self.runtime.run_off_loop(self.runtime.prepare)
+        async with self._guard_startup():
+            await self.runtime.run_off_loop(self.runtime.prepare)
         for follower in self.runtime.followers:
             await follower.start()
+
+    def _guard_startup(self) -> AbstractAsyncContextManager[None]:
+        return nullcontext() if self.store is None else self.store.guard_startup()
 
     @asynccontextmanager
     async def lifespan(self, app: object) -> AsyncIterator[None]:
@@ -398,6 +408,9 @@ class Resources:
                     worker_task = asyncio.create_task(worker.run(), name="landed worker")
                     stack.push_async_callback(lambda: worker_task)
                     stack.callback(worker.stop)
+            else:
+                async with self._guard_startup():
+                    pass
             await stack.enter_async_context(self.expiring_responses())
             yield
 

@@ -108,7 +108,6 @@ def test_erase_deletes_only_the_aggregate_of_the_given_tenant(cli, tmp_path):
         ("erase ann --aggregate", "The names are: card, cart, stock"),
         ("erase cart/ann", "pass --aggregate"),
         ("migrate", "landed migrate --database URL"),
-        ("doctor", "has an event log, but no database"),
         ("projection list", "has an event log, but no database"),
     ],
 )

@@ -56,9 +56,11 @@ UNCHANGED: Final = 5
 """Stands for "no event" on a server that cannot check a version without an append."""
 UPLOAD: Final = 6
 """An entry of the gateway's journal, with the ids of the events that one request has committed."""
+NAMES: Final = 7
+"""A value of the record of an application's names. See releases.py."""
 
 INTERNAL: Final = UUID("6c616e64-6564-4000-8000-00000000006b")
-"""The aggregate type of receipts, snapshots and journals in the log."""
+"""The aggregate type of receipts, snapshots, journals and records of names in the log."""
 
 
 def create_context(*, is_replaying: bool) -> Context:

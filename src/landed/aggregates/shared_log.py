@@ -12,9 +12,10 @@ import os
 import threading
 from collections.abc import AsyncIterator, Callable, Coroutine, Iterator
 from concurrent.futures import Future
-from contextlib import asynccontextmanager, contextmanager
+from contextlib import AbstractAsyncContextManager, asynccontextmanager, contextmanager, nullcontext
+from functools import partial
 from typing import Any, Final, TypeVar
-from urllib.parse import parse_qsl
+from urllib.parse import parse_qsl, unquote
 
 from landed._internal import blocking
 from landed._internal.errors import (
@@ -30,7 +31,7 @@ from landed._internal.errors import (
 from landed._internal.process import running_loop, start_loop
 from landed.aggregates.commands import CommandExecutor, build_unavailable_error
 from landed.aggregates.urls import LogLocation
-from landed.log.client.base import Log, LogInfo
+from landed.log.client.base import Log, LogInfo, for_decisions
 from landed.log.commands.transitions import StepResult, classify_read_error
 from landed.log.factory import connect
 from landed.log.limits import Limits
@@ -90,6 +91,10 @@ class SharedLog:
 
         The caller runs them, because the application's database must not be used on the log's thread.
         """
+        self.guard: Callable[[], AbstractAsyncContextManager[None]] = nullcontext
+        """Surrounds ``on_first_use``, and may reject the application's release."""
+        self.is_guarded = False
+        """Whether ``guard`` has succeeded since the last name was declared."""
         self._tasks: set[asyncio.Future[Any]] = set()
 
     @asynccontextmanager
@@ -99,7 +104,7 @@ class SharedLog:
         By default, that I/O runs in a background thread, which costs a thread switch per call. An
         in-memory log is not moved, because reopening it would lose its events.
         """
-        if self._is_hosted or self.resolve_url().startswith("memory"):
+        if self._is_hosted or self.is_in_memory:
             yield
             return
         await self.close()
@@ -140,11 +145,14 @@ class SharedLog:
             LandedError: The log cannot be opened for another reason, or ``problem`` is ``None``.
             Exception: Any exception that ``work`` raises.
         """
-        if self.on_first_use:
+        if self.on_first_use or not self.is_guarded:
+            await self._run(_do_nothing, problem)  # opens the log, so that the guard need not
             with _reporting_outages(problem):
-                for callback in self.on_first_use:
-                    await callback()
+                async with self.guard():
+                    for callback in self.on_first_use:
+                        await callback()
             self.on_first_use = []
+            self.is_guarded = True
         return await self._run(work, problem)
 
     async def read_info(self) -> LogInfo:
@@ -155,16 +163,33 @@ class SharedLog:
         """Call ``work`` like ``run``, for an operator. It starts no handler's or projection's cursor."""
         return await self._run(work, None)
 
+    async def visit(self, work: Callable[[Log], Coroutine[Any, Any, T]], *, may_create: bool) -> T:
+        """Call ``work`` with the log, and leave the log closed if it was.
+
+        An open SQLite log is locked, and another process of the application may be the one that uses it.
+        """
+        return await self._run_on_loop(partial(self._visit, work, may_create=may_create))
+
+    async def _visit(self, work: Callable[[Log], Coroutine[Any, Any, T]], *, may_create: bool) -> T:
+        async with self._opening:
+            if self._log is None:
+                async with await self._connect(may_create=may_create) as log:
+                    return await work(for_decisions(log))
+        return await work(self._executor.log)
+
     async def _run(self, work: Work[T], problem: type[Problem] | None) -> T:
+        return await self._run_on_loop(partial(self._with_executor, work, problem))
+
+    async def _run_on_loop(self, call: Callable[[], Coroutine[Any, Any, T]]) -> T:
         if blocking.is_blocking():
-            return await blocking.result_of(self._submit(work, problem))
+            return await blocking.result_of(self._submit(call))
         future: asyncio.Future[T]
         if self._is_hosted and asyncio.get_running_loop() is self._loop:
-            future = asyncio.ensure_future(self._with_executor(work, problem))
+            future = asyncio.ensure_future(call())
             self._tasks.add(future)  # the event loop holds only weak references to tasks
             future.add_done_callback(self._tasks.discard)
         else:
-            future = asyncio.wrap_future(self._submit(work, problem))
+            future = asyncio.wrap_future(self._submit(call))
         future.add_done_callback(_retrieve_exception)  # the caller may have been cancelled
         return await asyncio.shield(future)
 
@@ -204,7 +229,7 @@ class SharedLog:
                 "store, so pass it all of its aggregates."
             )
 
-    def _submit(self, work: Work[T], problem: type[Problem] | None) -> Future[T]:
+    def _submit(self, call: Callable[[], Coroutine[Any, Any, T]]) -> Future[T]:
         self._reject_own_thread()
         with self._starting:
             # The thread does not survive a fork, and a server's loop may close without notice.
@@ -213,7 +238,7 @@ class SharedLog:
                 self._is_hosted = False
                 self._bind_loop(start_loop(_LOOPS.new_event_loop, "landed log"))
             assert self._loop is not None
-            return asyncio.run_coroutine_threadsafe(self._with_executor(work, problem), self._loop)
+            return asyncio.run_coroutine_threadsafe(call(), self._loop)
 
     def _bind_loop(self, loop: asyncio.AbstractEventLoop) -> None:
         self._loop = loop
@@ -238,6 +263,11 @@ class SharedLog:
         """Return the log's URL."""
         return self._url if isinstance(self._url, str) else self._url()
 
+    @property
+    def is_in_memory(self) -> bool:
+        """Whether the log's events end when it is closed."""
+        return self.resolve_url().startswith("memory")
+
     def count_connections(self) -> int:
         """Return the most PostgreSQL connections that the log opens: one for commits, and its readers."""
         url = self.resolve_url()
@@ -246,11 +276,14 @@ class SharedLog:
         options = dict(parse_qsl(url.partition("?")[2]))
         return 1 + int(options.get("readers_max", _POSTGRES_READERS))
 
-    async def _connect(self) -> Log:
+    async def _connect(self, *, may_create: bool = True) -> Log:
         url = self.resolve_url()
+        path = unquote(url.removeprefix("sqlite:///").partition("?")[0])
+        if not may_create and url.startswith("sqlite:") and not os.access(path, os.F_OK):
+            raise ConfigurationError(f"There is no event log at {path}. Check the path.")
         if not url.startswith("postgres"):
             return await connect(url)
-        options: dict[str, Any] = {} if self._auto_migrate else {"migrate": "off"}
+        options: dict[str, Any] = {} if self._auto_migrate and may_create else {"migrate": "off"}
         limits = Limits(readers_max=_POSTGRES_READERS)
         return await connect(url, limits=limits, parameters=self.connect_parameters, **options)
 
@@ -258,6 +291,10 @@ class SharedLog:
         async with self._opening:
             if self._log is not None:
                 await self._log.close()
+
+
+async def _do_nothing(_executor: CommandExecutor) -> None:
+    pass
 
 
 def _retrieve_exception(future: asyncio.Future[Any]) -> None:

@@ -47,6 +47,7 @@ from landed.aggregates.model import (
     Target,
 )
 from landed.aggregates.projections import Projections, TableProjection
+from landed.aggregates.releases import Declaration, ReleaseCheck
 from landed.aggregates.shared_log import SharedLog, Work
 from landed.aggregates.urls import (
     NO_LOG,
@@ -61,7 +62,7 @@ from landed.idempotency.keys import Key, bind_call, check_key, mark_decided
 from landed.idempotency.once import Caller
 from landed.log.ids import AggregateKey
 from landed.resources import StoreHooks, engine_of
-from landed.worker.definitions.signatures import TaskOptions
+from landed.worker.definitions.signatures import TaskOptions, calling_module
 from landed.worker.transaction.sessions import check_may_commit
 
 F = TypeVar("F", bound=Callable[..., Any])
@@ -93,6 +94,9 @@ class Store:
     thread and event loop, and each method that does I/O has a blocking form whose name ends in ``_sync``.
     With ``Landed(tenants=...)``, each call addresses the aggregates of the current tenant.
 
+    The log records the names of the application, its aggregates and its projections. If a release looks
+    like a rename of one, its startup and each use of the store raise ``ConfigurationError``.
+
     Args:
         landed: The application. Its name is part of every key in the log.
         log: The log's URL: ``memory:`` or ``sqlite:///file`` for one process, and ``postgresql://…`` or
@@ -122,6 +126,14 @@ class Store:
         self._inspector = Inspector(
             self._log, self._names, self._aggregates, has_tenants=has_tenants
         )
+        self._release = ReleaseCheck(
+            landed.name,
+            self._names,
+            self._log,
+            has_tenants=has_tenants,
+            is_in_harness=self._is_in_harness,
+        )
+        self._log.guard = self._release.guard
         landed._resources.store = StoreHooks(
             self,
             lifespan=self._log.host_on_current_loop,
@@ -134,6 +146,9 @@ class Store:
             erase=partial(_erase_by_name, self),
             find_history=self._inspector.find_history,
             find_id=self._inspector.find_id,
+            guard_startup=partial(self._release.guard, is_startup=True),
+            check_release=self._release.find_problems,
+            confirm_change=self._release.confirm,
         )
 
     @overload
@@ -186,6 +201,8 @@ class Store:
         )
         if self._aggregates.setdefault(self._names.type_of(name).bytes, aggregate) is not aggregate:
             raise ConfigurationError(f"Two aggregates have the name {name}. Rename the new one.")
+        has_tenants = self._landed._resources.settings.tenants is not None and not shared
+        self._release.declare(f"aggregate {name}", Declaration(has_tenants, calling_module()))
         return aggregate
 
     # --- Commands
@@ -480,7 +497,12 @@ class Store:
         Raises:
             ConfigurationError: An argument is invalid, or another projection has the name.
         """
-        return self._projections.add(name, version=version, reset=reset, timeout=timeout)
+        projection = self._projections.add(name, version=version, reset=reset, timeout=timeout)
+        self._release.declare(f"projection {name}", Declaration(module=calling_module()))
+        return projection
+
+    def _is_in_harness(self) -> bool:
+        return self._landed._resources.has_runtime and self._landed.runtime.is_in_harness
 
     def _has_handler(self, aggregate: Aggregate[Any, Any]) -> bool:
         return "_handlers" in vars(self) and self._handlers.handles(aggregate)

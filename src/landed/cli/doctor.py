@@ -9,9 +9,10 @@ from typing import TYPE_CHECKING, Annotated, Any, Final
 
 import typer
 
-from landed._internal.errors import ConfigurationError
+from landed._internal.blocking import run_blocking
+from landed._internal.errors import ConfigurationError, LandedError
 from landed._internal.task_errors import ActionRejectedError
-from landed.cli.operator import CommandResult, format_time, with_options
+from landed.cli.operator import CommandResult, format_time, require_store, with_options
 
 if TYPE_CHECKING:
     from sqlalchemy import Connection
@@ -33,7 +34,8 @@ _OLD_SNAPSHOT_TRANSACTIONS: Final = 50_000
 
 
 def _doctor(
-    db: OpenedDatabase,
+    db: OpenedDatabase | None,
+    app: Landed | None,
     open_s: Annotated[
         float,
         typer.Option(
@@ -46,7 +48,8 @@ def _doctor(
     Changes nothing. Exits with 1 if a check fails or an incident is open (see `landed incidents
     list`).
 
-    With --app, it also reports whether deploying that code would repeat or strand work. On PostgreSQL, it
+    With --app, it also reports whether deploying that code would repeat or strand work, or hide the events of
+    an aggregate. That is the only check for an application that has only aggregates. On PostgreSQL, it
     prints the most connections that each kind of process opens, beside the server's limit. It also reports
     long-running transactions and old snapshots, which block vacuum, a pool that is too small for async
     functions, and what `@landed.once` needs from PgBouncer. On SQLite, it reports a file that is not in WAL mode.
@@ -62,6 +65,8 @@ def _doctor(
     from landed.ops.triage import unknown_requests
     from landed.ops.triage.incidents import IncidentList
 
+    if db is None:
+        return _check_only_log(app)
     violations = db.read_sync(invariants.check)
     schema = db.read_sync(lambda tx: migrations.read_version(tx.conn))
     settings = db.read_sync(
@@ -87,7 +92,7 @@ def _doctor(
             remarks += _advise_on_pooler(db.app)
         stranded = db.read_sync(lambda tx: releases.find_stranded(tx.conn, registry))
         check = partial(releases.check_release, runtime=db.app.runtime, registry=registry)
-        deploy = db.read_sync(lambda tx: check(tx.conn))
+        deploy = db.read_sync(lambda tx: check(tx.conn)) + _check_log(db.app, remarks)
     connections = count_connections(db) if db.is_postgres else None
     counts_by_key = keys_needed(db) if get_encryption_keys().newest is not None else Counter()
     total = db.read_sync(lambda tx: IncidentList(tx).total())
@@ -109,10 +114,12 @@ def _doctor(
     lines = [f"application {db.context.name}, schema {schema}"]
     if connections is not None:
         lines += connections.describe()
-    lines += [f"broken {item.rule}: {item.detail}: {item.subject}" for item in violations]
-    lines += [f"setting: {text}" for text in settings]
-    lines += [_describe_stranded(work) for work in stranded]
-    lines += [f"deploy: {text}" for text in deploy]
+    lines += [
+        *(f"broken {item.rule}: {item.detail}: {item.subject}" for item in violations),
+        *(f"setting: {text}" for text in settings),
+        *(_describe_stranded(work) for work in stranded),
+        *(f"deploy: {text}" for text in deploy),
+    ]
     if not (violations or stranded or deploy or settings):
         lines.append("every invariant holds")
     if total:
@@ -132,6 +139,25 @@ def _doctor(
 
 
 doctor = with_options(_doctor)
+
+
+def _check_log(app: Landed, remarks: list[str]) -> list[str]:
+    """Return the problems of the names in the application's log. If it is unreadable, add a remark."""
+    store = app._resources.store
+    try:
+        return [] if store is None else run_blocking(store.check_release())
+    except LandedError as error:  # the running application may have locked a SQLite log
+        remarks.append(f"The names in the event log were not checked: {error}")
+        return []
+
+
+def _check_only_log(app: Landed | None) -> CommandResult:
+    deploy = run_blocking(require_store(app).check_release())
+    lines = [f"deploy: {text}" for text in deploy] or [
+        "only the names in the event log were checked, and they match"
+    ]
+    document = {"application": app and app.name, "deploy": deploy}
+    return CommandResult(document, lines, is_success=not deploy)
 
 
 def _describe_stranded(work: StrandedWork) -> str:
@@ -273,12 +299,8 @@ def _explain(
     """
     from landed.cli.aggregate_history import explain_aggregate
 
-    if db is None and (app is None or app._resources.store is None):
-        raise ConfigurationError(
-            "No database was specified. Pass --app MODULE:APP or --database URL."
-            if app is None
-            else "No application has started on this database yet, or it uses only landed.run."
-        )
+    if db is None:
+        require_store(app)
     work = CommandResult([], []) if db is None else _explain_work(db, action, what, reveal=reveal)
     aggregate = explain_aggregate(app, db, action, what, reveal=reveal)
     if not work.document and not aggregate.document:

@@ -27,6 +27,7 @@ if TYPE_CHECKING:
     from landed.app import Landed
     from landed.cli.database import OpenedDatabase
     from landed.ops.audit import Action, ActionResult
+    from landed.resources import StoreHooks
 
 DatabaseOption = Annotated[
     str | None,
@@ -58,6 +59,13 @@ _ACTION: Final = {
     ],
 }
 _JSON: Final = {"as_json": Annotated[bool, typer.Option("--json", help="Print JSON.")]}
+
+
+_NOT_STARTED: Final = (
+    "No application has started on this database yet, or it uses only landed.run. Start your "
+    "application once, or check the database URL. To erase the results of landed.run, use "
+    "`landed erase --caller NAME --app MODULE:APP`."
+)
 
 
 class _NotStartedError(ConfigurationError):
@@ -195,6 +203,21 @@ def _open_app(stack: ExitStack, target: str) -> tuple[Landed, OpenedDatabase | N
         return app, None
 
 
+def require_store(app: Landed | None) -> StoreHooks:
+    """Return the store of an application, for a command that has found no database.
+
+    Raises:
+        ConfigurationError: There is no store either.
+    """
+    if app is None:
+        raise ConfigurationError(
+            "No database was specified. Pass --app MODULE:APP or --database URL."
+        )
+    if app._resources.store is None:
+        raise _NotStartedError(_NOT_STARTED)
+    return app._resources.store
+
+
 def _format_target(url: str | None, app: str | None) -> str:
     """Return the option that named the database, with a placeholder for a URL with credentials."""
     if url is not None:
@@ -312,11 +335,7 @@ def _read_app_name(engine: Engine) -> str:
 
     database = Database(engine)
     database.ping()
-    not_started = _NotStartedError(
-        "No application has started on this database yet, or it uses only landed.run. Start your "
-        "application once, or check the database URL. To erase the results of landed.run, use "
-        "`landed erase --caller NAME --app MODULE:APP`."
-    )
+    not_started = _NotStartedError(_NOT_STARTED)
 
     def has_tables(tables: migrations.TableSet) -> bool:
         return database.read_sync(lambda db: migrations.read_version(db.conn, tables)) > 0

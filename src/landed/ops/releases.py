@@ -60,7 +60,7 @@ _PREVIOUS: Final = "release"
 """The entry of ``meta`` with the release that started last."""
 _STARTED: Final = "release/"
 _RETIRED: Final = "retired/"
-_TENANTS: Final = "option tenants"
+TENANTS: Final = "option tenants"
 _FIELD: Final = re.compile(r"\{(\w+)")
 _CHECKED_MAX: Final = 1000
 """The number of a function's waiting calls that are checked against its new parameters."""
@@ -87,7 +87,7 @@ Release = Mapping[str, Declaration]
 
 def release_of(runtime: Runtime, registry: Registry) -> Release:
     """Return the declarations of the running code."""
-    release = {_TENANTS: Declaration(key="on" if runtime.tenants else "off")}
+    release = {TENANTS: Declaration(key="on" if runtime.tenants else "off")}
     for name, destination in registry.destinations.items():
         release[f"outbox {name}"] = Declaration(module=destination.module)
     for name, source in sources_of(registry).items():
@@ -135,7 +135,7 @@ def record_release(runtime: Runtime, db: AppConnection, registry: Registry) -> N
     if runtime.is_dev:  # no other release runs at the same time
         subscriptions.remove(conn)
     previous = _read_previous_release(conn)
-    declarations = {name: old for name, old in previous.items() if _is_unimported(old.module)}
+    declarations = {name: old for name, old in previous.items() if is_unimported(old.module)}
     declarations.update(release)
     if removed_names := sorted(previous.keys() - declarations.keys()):
         _LOG.warning("This release does not have %s.", ", ".join(removed_names))
@@ -174,7 +174,7 @@ def check_release(conn: Connection, runtime: Runtime, registry: Registry) -> lis
     for name, old in sorted(previous.items()):
         if name in release:
             problem = _check_change(conn, registry, name, old, release[name])
-        elif _is_unimported(old.module):
+        elif is_unimported(old.module):
             continue
         else:
             added = [
@@ -185,12 +185,17 @@ def check_release(conn: Connection, runtime: Runtime, registry: Registry) -> lis
             problem = _check_removal(conn, name, added if old.role else [])
             problem = problem or _check_pause(conn, registry, name)
         if problem and key_values.read(conn, _RETIRED + name) != _encode(old):
-            command = f'landed admin remove-handler "{name}" --app MODULE:APP'
-            problems.append(f"{problem} To deploy it as it is, first run: {command}")
+            problems.append(with_confirmation(problem, name))
     return problems
 
 
-def _is_unimported(module: str) -> bool:
+def with_confirmation(problem: str, name: str) -> str:
+    """Return the description of a release's problem, with the command that accepts it."""
+    command = f'landed admin remove-handler "{name}" --app MODULE:APP'
+    return f"{problem} To deploy it as it is, first run: {command}"
+
+
+def is_unimported(module: str) -> bool:
     """Return whether a module still exists, and this process has not imported it."""
     if not module or module in sys.modules:
         return False
@@ -247,7 +252,7 @@ def _check_pause(conn: Connection, registry: Registry, name: str) -> str | None:
 def _check_change(
     conn: Connection, registry: Registry, name: str, old: Declaration, new: Declaration
 ) -> str | None:
-    if name == _TENANTS and old != new:
+    if name == TENANTS and old != new:
         return (
             f"Tenants were {old.key} and are now {new.key}. A tenant is part of every key and event "
             "id, so used keys could run again, and earlier events could be handled again."
