@@ -168,7 +168,8 @@ class Server:
             self._name, caller=lambda: flask.request.headers.get("user"), tenants=tenants
         )
         store = Store(landed, log_url)
-        tills = store.aggregate("till", 0, evolve)
+        # Other runs share the log, and the same aggregate name would look like a rename of theirs.
+        tills = store.aggregate(f"till-of-{self._name}", 0, evolve)
         app = flask.Flask(self._name)
         app.testing = True
         gateway = store.offline_gateway(events=events, key=key, check=check)
