@@ -130,8 +130,7 @@ async def test_a_refused_repeat_is_final_only_with_proof(app_db, client, is_decl
     async with shop:
         for name, status in itertools.product(defined, STATUSES):
             await attempt_twice(shop, defined[name], status, name)
-            is_seen = client != "api.key" or name not in ("status", "Rejected")
-            if is_declared and is_seen and status in REACTIONS[name][2]:
+            if is_declared and client != "api.key" and status in REACTIONS[name][2]:
                 expected.add((name, status, False))
     assert len(shop.requested) >= 2 * len(defined) * len(STATUSES)
     received = {(one.arguments["reaction"], int(one.key), one.succeeded) for one in shop.results}
@@ -152,6 +151,25 @@ async def test_no_bare_vague_status_is_final(app_db):
             await attempt_twice(shop, effect, status)
     assert len(shop.requested) >= 2 * (len(VAGUE) + 1)
     assert outcomes(shop) == {"410": False}
+
+
+@pytest.mark.parametrize("part", ["json", "params"])
+async def test_a_changed_request_needs_a_recognized_body(app_db, part):
+    """The provider may refuse it because it has executed the first one, as the IETF's draft says."""
+    shop = Shop(app_db, **DECLARED)
+    script(shop, None, 422)
+
+    def write(api, order: str):
+        is_changed = order != "same"
+        response = api.post("/", **{part: {"sent": is_changed and len(shop.requested)}})
+        if order == "recognized":
+            raise Rejected(response.json()["code"])
+
+    effect = add_effect(shop, write, fail_on=422)
+    async with shop:
+        for order in ("same", "changed", "recognized"):
+            await attempt_twice(shop, effect, order)
+    assert outcomes(shop) == {"same": False, "recognized": False}
 
 
 @on_sqlite
@@ -282,7 +300,7 @@ STRIPE_REFUSALS = {
 
 
 @on_sqlite
-@pytest.mark.parametrize("client", ["api.stripe", "api.key", "unexpected"])
+@pytest.mark.parametrize("client", ["api.stripe", "api.key", "unexpected", "an earlier call"])
 async def test_stripe_refusals_are_final_by_their_code(app_db, client):
     """What the function expects decides only whether a final refusal is held."""
     shop, seen = Shop(app_db), set()
@@ -304,13 +322,17 @@ async def test_stripe_refusals_are_final_by_their_code(app_db, client):
 
         def request(self, method, url, headers, post_data=None, **_):
             response = respond(httpx.Request(method, url, content=post_data))
-            return response.content, response.status_code, dict(response.headers)
+            echo = {"Idempotency-Key": headers["Idempotency-Key"]}
+            return response.content, response.status_code, {**response.headers, **echo}
 
     sdk = stripe.StripeClient("sk_test_x", http_client=Network(), max_network_retries=0)
 
     def refund(api, order: str):
-        if client == "api.key":
-            return sdk.v1.refunds.create({"charge": order}, {"idempotency_key": api.key})
+        if client in ("api.key", "an earlier call"):
+            options = {"idempotency_key": api.key}
+            if client == "an earlier call":
+                sdk.v1.refunds.create({"charge": order})
+            return sdk.v1.refunds.create({"charge": order}, options)
         return api.stripe.v1.refunds.create({"charge": order})
 
     fail_on = None if client == "unexpected" else lambda error: error.http_status < 500
@@ -321,6 +343,8 @@ async def test_stripe_refusals_are_final_by_their_code(app_db, client):
         states = {name: (await effect.get(name)).state for name in STRIPE_REFUSALS}
         descriptions = [incident["description"] for incident in await shop.incidents()]
     final = {name for name, (*_, is_final) in STRIPE_REFUSALS.items() if is_final}
+    if client == "an earlier call":
+        final = set()
     assert states == {name: "rejected" if name in final else "unknown" for name in STRIPE_REFUSALS}
     assert outcomes(shop) == dict.fromkeys({"declined"} if fail_on is None else final, False)
     assert descriptions

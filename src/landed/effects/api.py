@@ -63,7 +63,8 @@ class Api:
             change between attempts, such as stock or a balance, and repeats its first response. While
             the key is remembered, an expected refusal of a retry is then final, although an earlier
             outcome was unknown. A 401, 403, 404, 407, 409, 425 or 429 counts only if the function
-            recognizes its body, with ``Rejected`` or a function in ``fail_on``. Requires
+            recognizes its body, with ``Rejected`` or a function in ``fail_on``. So does any status if
+            the request has changed. It applies only to a write that Landed records, and requires
             ``idempotency_ttl``. The running release's value also applies to effects that are already
             enqueued. If it is wrong, ``done`` can receive ``False`` for a write that was executed.
         read_only: Paths or glob patterns where a POST changes nothing, such as ``"/oauth/token"``.
@@ -298,14 +299,14 @@ class Api:
             self.serves(url) and url.scheme in ("https", parse_url(self.url).scheme)
         )
 
-    def follows_key_check(self, refusal: bytes | BaseException) -> bool:
-        """Return whether the API is known to give a refusal only after it has looked at the key.
+    def follows_key_check(self, refusal: bytes | BaseException, key: str) -> bool:
+        """Return whether the API is known to give a refusal only after it has looked at ``key``.
 
         ``refusal`` is the response's body, or the exception of a client that is not recorded.
 
         :meta private:
         """
-        del refusal
+        del refusal, key
         return False
 
     def check_function(self, name: str, function: Callable[..., Any], *, is_async: bool) -> None:

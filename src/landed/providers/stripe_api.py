@@ -108,7 +108,7 @@ class StripeApi(Api):
         """Return whether a URL belongs to Stripe or to the configured API URL."""
         return url.host.endswith(".stripe.com") or super().serves(url)
 
-    def follows_key_check(self, refusal: bytes | BaseException) -> bool:
+    def follows_key_check(self, refusal: bytes | BaseException, key: str) -> bool:
         """Return whether an error is replayed, or arises only after Stripe has begun to execute a request."""
         if isinstance(refusal, bytes):
             return _is_execution_error(refusal)
@@ -117,7 +117,8 @@ class StripeApi(Api):
             if getattr(error, "http_status", None):  # a stripe.StripeError
                 headers = getattr(error, "headers", None) or {}
                 lowercase = {name.lower(): value for name, value in headers.items()}
-                return (
+                # Stripe echoes the key. Without it, the error is that of a call before the write.
+                return lowercase.get("idempotency-key") == key and (
                     error.http_status == 402
                     or lowercase.get("idempotent-replayed") == "true"
                     or _is_execution_error(getattr(error, "http_body", None) or "")

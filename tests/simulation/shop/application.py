@@ -514,7 +514,8 @@ class Shop:
                 "timeout_s": function.options.get("timeout", 30),
             }
             response = yield client(api).post("/write", json=body)
-            if checks_key_first and expects_sold_out and _is_sold_out(response):
+            is_recorded = "via" in options or not function.uses_sdk
+            if checks_key_first and is_recorded and expects_sold_out and _is_sold_out(response):
                 is_vague = response.status_code == 409 and not function.reads_body
                 host = self._machine.host.name
                 self._history.record_stored("refused", work, is_vague=is_vague, host=host)

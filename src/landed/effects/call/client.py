@@ -21,7 +21,7 @@ from landed._internal.config import prepare_error
 from landed._internal.errors import NotSentError, Rejected
 from landed._internal.json_values import dump_model, dump_model_as_input, is_model
 from landed.effects.api import Api, format_error
-from landed.effects.call.endpoint_guard import EndpointGuard
+from landed.effects.call.endpoint_guard import EndpointGuard, identify_write
 from landed.effects.call.host_limits import Slot
 from landed.effects.call.sdk_errors import (
     body_of,
@@ -173,6 +173,11 @@ class RequestRecorder:
         return self.contract.ambiguity != "duplicates_tolerated"
 
     @property
+    def is_write_changed(self) -> bool:
+        """Whether the write is known to differ from that of an earlier attempt whose outcome is unknown."""
+        return self._endpoint is not None and self._endpoint.is_write_changed()
+
+    @property
     def has_entered_host(self) -> bool:
         """Whether the attempt counts against the host of one of its requests."""
         return self._slot is not None and self._slot.host is not None
@@ -250,7 +255,7 @@ class RequestRecorder:
                 self._other_host_writes.append(exchange)
                 self.other_host = request.url.netloc.decode()
                 return exchange
-            write = _identify(request)
+            write = identify_write(request)
             self._check_write(request, is_repeat=write == self._write, is_sdk=is_sdk)
             self._check_key(request, headers, exchange)
             self._check_endpoint(request)
@@ -373,7 +378,7 @@ class RequestRecorder:
         )
         exchange.outcome = NotSent(message, is_mistake=True)
         exchange.is_open = False
-        self._write = _identify(request)
+        self._write = identify_write(request)
         self.writes.append(exchange)
         raise BlockedWriteError(message)
 
@@ -424,13 +429,6 @@ class RequestRecorder:
         if is_mistake:
             self.blocked = message
         raise BlockedWriteError(message)
-
-
-def _identify(request: httpx.Request) -> tuple[str, httpx.URL, bytes]:
-    """Return a write's method, URL and body, without the multipart boundary, which a retry may change."""
-    boundary = re.search(r'boundary="?([^";\s]+)', request.headers.get("content-type", ""))
-    body = request.content.replace(boundary[1].encode(), b"") if boundary else request.content
-    return request.method, request.url, body
 
 
 class UnrestrictedRecorder(RequestRecorder):
@@ -676,7 +674,9 @@ def conclude_attempt(
             is_key_forgotten=may_have_had_another_key(effect)
             or may_have_forgotten_key(effect.history, contract, at_us=effect.last_started_at or 0),
             checks_key_first=recorder.api.checks_key_first,
-            follows_key_check=refusal is not None and recorder.api.follows_key_check(refusal),
+            follows_key_check=refusal is not None
+            and recorder.api.follows_key_check(refusal, recorder.key),
+            is_write_changed=refusal is not None and recorder.is_write_changed,
             is_declared=is_declared,
             sends=sends,
             blocked=recorder.blocked,

@@ -6,12 +6,13 @@ Many providers scope keys per endpoint, so they would execute a write to another
 from __future__ import annotations
 
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from typing import Final
 
 import httpx
 
 from landed._internal.config import HIDDEN
+from landed._internal.fingerprint import digest_parts
 from landed.effects.network.transport import parse_url
 from landed.effects.rules.contracts import Contract
 from landed.effects.store.records import EffectView
@@ -26,11 +27,17 @@ class EndpointGuard:
         effect: The effect's row from when the attempt began.
         contract: Its contract. Nothing is checked unless the key is what makes a retry safe.
         digest: A keyed hash function. A path can contain personal data or a secret.
+        earlier_writes: The results of ``digest_write`` in earlier attempts whose outcome is unknown.
     """
 
     def __init__(
-        self, effect: EffectView, contract: Contract, digest: Callable[[bytes], bytes]
+        self,
+        effect: EffectView,
+        contract: Contract,
+        digest: Callable[[bytes], bytes],
+        earlier_writes: Collection[bytes],
     ) -> None:
+        self._earlier_writes = earlier_writes
         self._effect = effect
         self._digest = digest
         self._is_enabled = (
@@ -53,6 +60,18 @@ class EndpointGuard:
     def compute_digest(self) -> bytes | None:
         """Return the digest of the recorded write's endpoint, or ``None`` if there is none."""
         return self._digest_of(*self._write) if self._write and self._is_enabled else None
+
+    def digest_write(self) -> bytes | None:
+        """Return the digest of the recorded write with its query and body, or ``None`` if there is none."""
+        if self._write is None:
+            return None
+        request, _ = self._write
+        _, url, body = identify_write(request)
+        return self._digest(digest_parts(self._digest_of(*self._write), url.query, body))
+
+    def is_write_changed(self) -> bool:
+        """Return whether an earlier write that may have been executed is known to differ from this one."""
+        return any(earlier != self.digest_write() for earlier in self._earlier_writes)
 
     def describe(self) -> str | None:
         """Return the recorded write for an operator, such as ``POST /v1/charges/***/capture``.
@@ -78,6 +97,13 @@ class EndpointGuard:
             host = ""
             path = _relative_path(request, base_url)
         return self._digest(f"{self._effect.effect_id} {request.method} {host}{path}".encode())
+
+
+def identify_write(request: httpx.Request) -> tuple[str, httpx.URL, bytes]:
+    """Return a write's method, URL and body, without the multipart boundary, which a retry may change."""
+    boundary = re.search(r'boundary="?([^";\s]+)', request.headers.get("content-type", ""))
+    body = request.content.replace(boundary[1].encode(), b"") if boundary else request.content
+    return request.method, request.url, body
 
 
 def _relative_path(request: httpx.Request, base_url: str) -> str:

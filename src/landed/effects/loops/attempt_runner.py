@@ -181,7 +181,8 @@ class AttemptRunner:
         self, begun: BegunAttempt, contract: Contract, slot: Slot, started_ms: float
     ) -> _RunningAttempt:
         context = self._worker_context
-        endpoint = EndpointGuard(begun.effect, contract, context.database.context.content_digest)
+        digest = context.database.context.content_digest
+        endpoint = EndpointGuard(begun.effect, contract, digest, begun.earlier_writes)
         scope = AttemptScope(describe_attempt(begun), context.registry.around_hooks)
         return _RunningAttempt(begun, contract, slot, endpoint, scope, started_ms)
 
@@ -278,9 +279,11 @@ class AttemptRunner:
         trace = format_traceback(attempt.errors.pop()) if attempt.errors else None
         endpoint_digest = None
         request = None
+        write_digest = None
         if is_unknown_outcome(outcome):
             endpoint_digest = attempt.endpoint.compute_digest()
             request = attempt.endpoint.describe()
+            write_digest = attempt.endpoint.digest_write()
         delays = delays_of(self._worker_context, begun.effect)
         return FinishedAttempt(
             begun.effect,
@@ -291,6 +294,7 @@ class AttemptRunner:
             trace,
             endpoint_digest,
             request,
+            write_digest,
         )
 
     def _log_outcome(self, attempt: _RunningAttempt, outcome: AttemptOutcome) -> None:
@@ -453,6 +457,8 @@ class AttemptRunner:
                 return AttemptNotBegun(effect)
             begun = attempts.begin(db, effect, contract, worker=worker_context.worker)
             if isinstance(begun, BegunAttempt):
+                earlier_writes = attempts.find_unknown_writes(db.conn, effect)
+                begun = replace(begun, earlier_writes=earlier_writes)
                 worker_context.crash_point("before_attempt_commit")
             return begun
 

@@ -50,6 +50,7 @@ class ObservedAttempt:
         is_key_forgotten: The API may no longer know the idempotency key of that attempt.
         checks_key_first: The application declares that the API looks at the key before anything else.
         follows_key_check: The API gives this attempt's refusal only after it has looked at the key.
+        is_write_changed: The write is known to differ from that of the earlier attempt.
         is_declared: The application set ``on_unknown``, so the write may not be recorded.
         sends: The result of each recorded write request, in order.
         blocked: The reason why the ``api`` client blocked a write, or ``""``.
@@ -77,6 +78,7 @@ class ObservedAttempt:
     is_key_forgotten: bool = False
     checks_key_first: bool = False
     follows_key_check: bool = False
+    is_write_changed: bool = False
     is_declared: bool = False
     sends: tuple[Send, ...] = ()
     blocked: str = ""
@@ -230,17 +232,14 @@ def _proves_key_unused(attempt: ObservedAttempt, code: str) -> bool:
         return False
     if attempt.follows_key_check:
         return True
-    if not (attempt.checks_key_first and attempt.expects_rejection(code)):
+    # An exception of a client that is not recorded may come from a call before the write.
+    if not (attempt.checks_key_first and attempt.sends and attempt.expects_rejection(code)):
         return False
-    is_matched = isinstance(attempt.declared, RejectedByApi)
-    if not attempt.sends and (attempt.has_later_read or not is_matched):
-        return False  # the function may have refused by itself, before its write
-    status = int(code) if attempt.sends else attempt.error_status
-    if status is not None and status not in _VAGUE_STATUSES:
+    # A provider refuses a known key with another request, often with a status such as 422.
+    if int(code) not in _VAGUE_STATUSES and not attempt.is_write_changed:
         return True
-    is_recognized = isinstance(attempt.claim, RejectedByApi) or (
-        is_matched and attempt.has_predicate
-    )
+    is_matched = attempt.has_predicate and isinstance(attempt.declared, RejectedByApi)
+    is_recognized = is_matched or isinstance(attempt.claim, RejectedByApi)
     return is_recognized and not attempt.has_later_read
 
 

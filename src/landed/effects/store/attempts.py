@@ -16,6 +16,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 from sqlalchemy import (
     ColumnElement,
+    Connection,
     Executable,
     Update,
     and_,
@@ -180,6 +181,8 @@ class BegunAttempt(Struct, frozen=True, gc=False):
     effect: EffectView
     attempt_no: int
     send_deadline_us: int
+    earlier_writes: tuple[bytes, ...] = ()
+    """For a resend, the result of ``find_unknown_writes``."""
 
 
 class AttemptNotBegun(NamedTuple):
@@ -521,6 +524,8 @@ class FinishedAttempt(Struct, frozen=True, gc=False):
     """The digest of the write's endpoint, if its outcome is unknown."""
     request: str | None = None
     """The write's method and masked URL, if its outcome is unknown."""
+    write_digest: bytes | None = None
+    """The digest of the whole write, if its outcome is unknown. It takes the place of a response's."""
 
     @property
     def is_newest(self) -> bool:
@@ -641,14 +646,27 @@ def find_overdue(db: AppConnection, *, limit: int) -> list[UUID]:
     return list(rows.scalars())
 
 
+def find_unknown_writes(conn: Connection, effect: EffectView) -> tuple[bytes, ...]:
+    """Return up to two different digests of the recorded writes that may have been executed."""
+    query = select(attempts.c.response_digest).where(
+        attempts.c.task_id == effect.effect_id,
+        attempts.c.attempt_no >= (effect.first_unknown_attempt or 0),
+        attempts.c.outcome.in_(("ambiguous", "in_flight")),
+        attempts.c.response_digest.is_not(None),
+    )
+    return tuple(conn.scalars(query.distinct().limit(2)))
+
+
 def _closing_values(db: AppConnection, attempt: FinishedAttempt) -> Values:
+    evidence = evidence_of(db, attempt.outcome)
     return {
         "effect_id": attempt.effect.effect_id,
         "attempt_no": attempt.attempt_no,
         "outcome": outcome_of(attempt.outcome),
         "request": attempt.request,
         "traceback": attempt.traceback,
-        **evidence_of(db, attempt.outcome),
+        **evidence,
+        "response_digest": attempt.write_digest or evidence["response_digest"],
     }
 
 

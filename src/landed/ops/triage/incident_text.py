@@ -160,7 +160,8 @@ _LOST_RETRY: Final = (
 _KEY_FIRST: Final = (
     " If {api} looks at the idempotency key before anything else, declare checks_key_first=True on its "
     "Api. An expected refusal then needs no operator. For a status that a proxy or a request in progress "
-    "can cause, such as 404 or 409, the function must also recognize the body and raise Rejected."
+    "can cause, such as 404 or 409, the function must also recognize the body and raise Rejected. "
+    "The write must go through `api` or a recorded client."
 )
 _STOPPED: Final = "Automatic retries have stopped, but nothing is lost. Fix the error, then retry."
 _CONTINUING: Final = (
