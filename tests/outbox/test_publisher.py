@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from datetime import timedelta
 from typing import Any
-from unittest.mock import patch
+from unittest.mock import Mock, patch
 
 import pytest
 from sqlalchemy import create_engine, select, update
@@ -173,6 +173,14 @@ def test_an_invalid_dedup_window_raises_at_registration(window: Any):
     bus.dedup_window = window
     with pytest.raises(ConfigurationError, match="Bus: dedup_window="):
         Landed("shop", create_engine("sqlite:///unused.sqlite")).outbox("stock", bus)
+
+
+def test_a_computed_dedup_window_is_not_read_at_registration():
+    class Lazy(Bus):
+        dedup_window = property(lambda _: pytest.fail("it is not connected yet"))
+
+    for sink in Lazy(), Mock():
+        assert Landed("shop", create_engine("sqlite:///unused.sqlite")).outbox("stock", sink)
 
 
 def test_resending_an_outbox_message_after_its_destinations_deduplication_window_is_logged(

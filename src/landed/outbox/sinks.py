@@ -15,6 +15,7 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
+from functools import cached_property
 from http.cookiejar import CookieJar, DefaultCookiePolicy
 from typing import Any, Final, Literal, Protocol, get_args
 from urllib.parse import urlsplit
@@ -187,11 +188,20 @@ class CustomSink:
         self._sink = sink
         self._threads = threads
         self._executor: ThreadPoolExecutor | None = None
-        _ = self.dedup_window_s  # raises now, instead of at the first retry
+        # A property may need a connection that the sink does not have yet.
+        window = inspect.getattr_static(sink, "dedup_window", None)
+        if window is not None and not isinstance(window, property | cached_property):
+            self._parse_window()
 
     @property
     def dedup_window_s(self) -> float | None:
         """The seconds for which the destination recognizes a duplicate message, or ``None``."""
+        try:
+            return self._parse_window()
+        except ConfigurationError:  # it decides only about a log line
+            return None
+
+    def _parse_window(self) -> float | None:
         window = getattr(self._sink, "dedup_window", None)
         if window is None:
             return None
