@@ -140,21 +140,25 @@ def test_missing_secrets_do_not_fail_registration_and_are_all_listed_in_the_star
 CLOSING_AT_EXIT = """
 import atexit, logging, sys
 from sqlalchemy import create_engine
-from sqlalchemy.orm import Session
-from landed import Landed
+from landed import Key, Landed
+from landed.aggregates import Store
+from tests.aggregates.shop import Card, evolve_card, issue
 
 logging.basicConfig(format="%(name)s")
 logging.getLogger("landed").setLevel(logging.DEBUG)
 landed = Landed("tests", create_engine(sys.argv[1]), caller="anonymous")
 atexit.register(landed.close_sync)
 landed.key_status_sync("k", caller="anonymous")
+store = Store(landed, sys.argv[2] or None)
+store.execute_sync(store.aggregate("card", Card(), evolve_card)["1"], issue, 5, key=Key.shared("k"))
 """
 
 
 @pytest.mark.parametrize("app_db", ["sqlite", "postgres"], indirect=True)
-def test_an_application_closes_quietly_at_exit(app_db: AppDb) -> None:
+def test_an_application_closes_quietly_at_exit(app_db: AppDb, tmp_path: Path) -> None:
     """Python starts no threads then. SQLAlchemy's pool must not write to Landed's logger either."""
-    command = [sys.executable, "-c", CLOSING_AT_EXIT, app_db.url]
+    log = "" if app_db.is_postgres else f"sqlite:///{tmp_path}/log.sqlite"
+    command = [sys.executable, "-c", CLOSING_AT_EXIT, app_db.url, log]
     ended = subprocess.run(command, capture_output=True, text=True, check=True, timeout=60)
     assert ended.stderr == ""
 

@@ -15,7 +15,7 @@ import signal
 import sys
 import threading
 from collections.abc import Callable, Coroutine
-from concurrent.futures import Future
+from concurrent.futures import Executor, Future
 from contextlib import suppress
 from importlib import import_module
 from typing import Any, Final, TypeVar
@@ -165,6 +165,16 @@ async def on_thread(
 
     threading.Thread(target=_run, name=name, daemon=True).start()
     return await future
+
+
+async def close_on(executor: Executor, close: Callable[[], object]) -> None:
+    """Call ``close`` on an executor's thread, or on this one if Python has already stopped the executor."""
+    try:
+        closing = asyncio.get_running_loop().run_in_executor(executor, close)
+    except RuntimeError:  # in an `atexit` function
+        close()
+    else:
+        await closing
 
 
 def start_loop(

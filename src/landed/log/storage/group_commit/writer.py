@@ -17,6 +17,7 @@ from typing import cast
 from landed._internal.clock import Clock, ServerTime, WallMs
 from landed._internal.errors import StorageError
 from landed._internal.instrumentation import EventCallback, ignore_event
+from landed._internal.process import close_on
 from landed.log.limits import Limits
 from landed.log.model import (
     Appended,
@@ -228,7 +229,7 @@ class GroupCommitWriter:
             self._drained = self._loop.create_future()
             await self._drained
         try:
-            await self._loop.run_in_executor(self._writer, self._store.close)
+            await close_on(self._writer, self._store.close)
         finally:
             self._shut_down()
 

@@ -23,6 +23,7 @@ from landed._internal.errors import (
     StorageRejectedError,
 )
 from landed._internal.instrumentation import EventCallback
+from landed._internal.process import close_on
 from landed.log.ids import AggregateKey
 from landed.log.limits import Limits
 from landed.log.model import (
@@ -231,7 +232,7 @@ class PostgresEngine:
             await self._drained
             grace_timer.cancel()
         try:
-            await self._loop.run_in_executor(self._writer, self._committer.close)
+            await close_on(self._writer, self._committer.close)
         finally:
             self._writer.shutdown(wait=True)
             self._readers.shut_down()
