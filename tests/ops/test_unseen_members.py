@@ -90,5 +90,6 @@ async def test_a_printed_command_leaves_out_a_later_member(app_db, capsys, monke
         bank.recover()
         _, *arguments = shlex.split(line.removesuffix("Retry all 2"))
         assert await asyncio.to_thread(run, arguments) == 0
+        assert "Applied to 2 of the incident's subjects. It left out 1" in capsys.readouterr().out
         await bank.work()
         assert bank.charged() == [1, 2]

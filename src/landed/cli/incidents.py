@@ -408,6 +408,11 @@ def _format_resolution(incident: Json, *, is_repeat: bool = False) -> CommandRes
         else "recorded. The incident stays open until the work has finished"
     )
     line = f"{incident['subject']} {incident['summary']}: {status}"
+    if "left_out" in incident:
+        line = (
+            f"Applied to {incident['applied']:,} of the incident's subjects. It left out "
+            f"{incident['left_out']:,} that joined later. See `landed incidents list`."
+        )
     return CommandResult({**incident, "is_repeat": is_repeat}, [line])
 
 

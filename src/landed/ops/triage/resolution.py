@@ -164,6 +164,7 @@ def decide(
         reason=request.reason or PAST_TENSE[request.action],
     )
     after: dict[str, Any] = {}
+    counts = _count_left_out(allowed_rows, selected_rows, request)
 
     def work() -> tuple[Details, Details]:
         if external is not None and entry["kind"] == "device":
@@ -177,7 +178,7 @@ def decide(
             )
         current = _format_after_resolution(IncidentList(db, external), id, entry, request)
         # Errors and details may quote a payload, and the audit log is not encrypted.
-        after["entry"] = {**current, "error": None, "details": []}
+        after["entry"] = {**current, "error": None, "details": [], **counts}
         info = {name: entry[name] for name in ("subject", "summary", "count")}
         if option.get("needs_approver"):
             after["approved_by"] = request.approver
@@ -349,6 +350,16 @@ def _select_rows(rows: Sequence[RowMapping], request: ResolutionRequest) -> Sequ
         if not selected_rows or len(seen_ids) > (request.seen_count or len(seen_ids)):
             raise ActionRejectedError("The incident has changed since you saw it. Review it again.")
     return selected_rows[:1] if request.action == "retry-first" else selected_rows
+
+
+def _count_left_out(
+    rows: Sequence[RowMapping], selected_rows: Sequence[RowMapping], request: ResolutionRequest
+) -> Json:
+    """Return the fields of a result that say how many subjects joined too late for the action, if any did."""
+    if not rows or covers_unseen(rows[0]["subject_kind"], request.action):
+        return {}
+    left_out = sum(row["opened_at"] > request.seen_us for row in rows)
+    return {"applied": len(selected_rows), "left_out": left_out} if left_out else {}
 
 
 def _conflict_message(incident_list: IncidentList, id: str, request: ResolutionRequest) -> str:
