@@ -17,7 +17,7 @@ from uuid import UUID
 
 import httpx
 import pytest
-from fastapi import FastAPI
+from fastapi import APIRouter, FastAPI
 from pydantic import BaseModel
 from sqlalchemy import create_engine, func, select
 from sqlalchemy.orm import Session, sessionmaker
@@ -155,11 +155,14 @@ class Bank:
         def charge_failed(event: Any, db: Session) -> None:
             raise RuntimeError
 
-        @self.app.post("/accounts/{digits}/{word}")
+        router = APIRouter()
+
+        @router.post("/{word}")
         @self.landed.once
         def transfer(digits: str, word: str, body: Markers) -> None:
             raise RuntimeError
 
+        self.app.include_router(router, prefix="/account-{digits}")
         self.store = Store(self.landed, f"sqlite:///{folder}/log.sqlite")
         self.accounts = self.store.aggregate("account", Account(), evolve)
 
@@ -182,12 +185,12 @@ class Bank:
                 self.topic.publish(db, "moved", MARKERS)
             for type, id, data in (
                 ("charge.failed", "evt_a", MARKERS),
-                ("charge.failed", "evt_a", CHANGED | {DIGITS: 1}),
+                ("charge.failed", "evt_a", CHANGED | {DIGITS: 1, f"{WORD}@example.com": 1}),
                 ("charge.unheard_of", "evt_b", MARKERS),
             ):
                 headers, body = self.stripe.provider.sign(type, data, f"{id}{order}")
                 await self.http.post("/landed/stripe", content=body, headers=headers)
-            path = f"/accounts/{DIGITS}/{WORD}"
+            path = f"/account-{DIGITS}/{WORD}"
             await self.http.post(path, json=MARKERS, headers={"idempotency-key": str(order)})
             account = self.accounts[str(order)]
             await self.store.execute(account, open_account, MARKERS, key=Key.shared(str(order)))

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import hashlib
+import re
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
 from fnmatch import fnmatchcase
 from typing import Final, NamedTuple
 
+from landed._internal.config import HIDDEN
 from landed._internal.fingerprint import (
     JCS,
     Fingerprint,
@@ -29,6 +31,8 @@ Paths = tuple[tuple[str, ...], ...]
 BODY_BYTES_MAX: Final = 1024 * 1024
 HEADERS_MAX: Final = 100
 _PATH_CHARS_MAX: Final = 120
+_VALUE_AS_NAME: Final = re.compile(r"@|\d{4}")
+"""Marks a member's name that is a value, as in an object of balances by address or account number."""
 
 
 class Invalid(Exception):  # noqa: N818
@@ -232,7 +236,8 @@ def find_differences(first: bytes, second: bytes, excluded_paths: Paths) -> list
         if isinstance(left, dict) and isinstance(right, dict):
             for name in left.keys() | right.keys():
                 # Names are cut, so that the paths of a hostile payload stay small.
-                member_path = f"{path}.{name[:_PATH_CHARS_MAX]}"[:_PATH_CHARS_MAX]
+                shown_name = HIDDEN if _VALUE_AS_NAME.search(name) else name[:_PATH_CHARS_MAX]
+                member_path = f"{path}.{shown_name}"[:_PATH_CHARS_MAX]
                 if name in left and name in right:
                     compare(left[name], right[name], member_path)
                 else:

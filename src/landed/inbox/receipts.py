@@ -8,7 +8,6 @@ size.
 from __future__ import annotations
 
 import json
-import re
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
@@ -18,7 +17,7 @@ from uuid import UUID
 from sqlalchemy import Connection, case, insert, null, select, update
 from sqlalchemy.sql.dml import ReturningInsert
 
-from landed._internal.config import HIDDEN, prepare_error
+from landed._internal.config import prepare_error
 from landed._internal.fingerprint import JCS, RAW, Fingerprint, fingerprint_raw
 from landed._internal.instrumentation import current_traceparent
 from landed._internal.keys import if_readable
@@ -66,8 +65,6 @@ ERASED_NAMES: Final = dict.fromkeys(
 
 _CONFLICT: Final = "receipt_conflict"
 _FIELDS_SHOWN: Final = 8
-_NUMBER: Final = re.compile(r"\d{4,}")
-"""In a member's name, it is a value, as in an object of accounts by their numbers."""
 _OBJECT_KEY_BYTES: Final = 8
 """Enough, because a collision only makes the events of two objects wait for each other."""
 _NO_HANDLER_REASONS: Final = (
@@ -868,7 +865,7 @@ def _conflict_incident(
         causes = sorted(map(str, (arrival.event.schema_version, existing.schema_version)))
         description = f"{source} sends events in versions {' and '.join(causes)}"
     elif causes:
-        field_list = _NUMBER.sub(HIDDEN, ", ".join(causes[:_FIELDS_SHOWN]))
+        field_list = ", ".join(causes[:_FIELDS_SHOWN])
         if len(causes) > _FIELDS_SHOWN:
             field_list += " and more"
         description += f" in: {field_list}. If that is harmless, use the source's option volatile"

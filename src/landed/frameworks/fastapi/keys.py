@@ -146,7 +146,14 @@ def _name_route(request: Request) -> str:
     segments = scope["path"].removeprefix(scope.get("root_path", "")).split("/")
     route_segment_count = route_path.count("/") + sum(value.count("/") for value in names)
     prefix_segments = segments[: len(segments) - route_segment_count]
-    return "/".join(names.get(segment, segment) for segment in prefix_segments) + route_path
+    # A parameter of the prefix may be a part of a segment, as in "/account-{number}".
+    prefix_names = {value: name for value, name in names.items() if name[:-1] not in route_path}
+
+    def name_segment(segment: str) -> str:
+        contained = (name for value, name in prefix_names.items() if value and value in segment)
+        return names.get(segment) or next(contained, segment)
+
+    return "/".join(map(name_segment, prefix_segments)) + route_path
 
 
 def describe_keys(document: dict[str, Any]) -> dict[str, Any]:
