@@ -3,6 +3,7 @@
 # No deferred annotations, because FastAPI reads those of the dependencies.
 
 import inspect
+import re
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from types import NoneType
@@ -11,6 +12,7 @@ from typing import Annotated, Any, Final
 from fastapi import Depends, Header, Request
 
 from landed._internal.annotations import resolve_annotation, signature_of
+from landed._internal.config import HIDDEN
 from landed._internal.errors import PROBLEM_TYPE, ConfigurationError, Problem
 from landed.frameworks.fastapi.middleware import AsgiAttempt
 from landed.idempotency.keys import Key, KeyedRequest, identify, mint_request
@@ -18,6 +20,7 @@ from landed.idempotency.once import ATTEMPT, FASTAPI_PARAMETER, Caller, RequestA
 from landed.idempotency.requests import SAFE_METHODS, hash_request
 
 _HASHED: Final = ("host", "content-type", "content-length")
+_PARAMETER: Final = re.compile(r"\{(\w+)")
 _DESCRIPTION: Final = (
     "A new random string, such as a UUID, for each operation. Send the same key with a retry to receive "
     "the original response instead of repeating the operation."
@@ -142,18 +145,15 @@ def _name_route(request: Request) -> str:
     # In newer FastAPI versions, it lacks the prefixes of including routers. The URL has them.
     scope = request.scope
     route_path = getattr(request.scope.get("route"), "path", "")
-    names = {str(value): f"{{{name}}}" for name, value in request.path_params.items()}
+    own_names = set(_PARAMETER.findall(route_path))
+    values = {name: str(value) for name, value in request.path_params.items()}
+    own_slashes = sum(value.count("/") for name, value in values.items() if name in own_names)
     segments = scope["path"].removeprefix(scope.get("root_path", "")).split("/")
-    route_segment_count = route_path.count("/") + sum(value.count("/") for value in names)
-    prefix_segments = segments[: len(segments) - route_segment_count]
-    # A parameter of the prefix may be a part of a segment, as in "/account-{number}".
-    prefix_names = {value: name for value, name in names.items() if name[:-1] not in route_path}
-
-    def name_segment(segment: str) -> str:
-        contained = (name for value, name in prefix_names.items() if value and value in segment)
-        return names.get(segment) or next(contained, segment)
-
-    return "/".join(map(name_segment, prefix_segments)) + route_path
+    prefix = segments[: len(segments) - route_path.count("/") - own_slashes]
+    if any(value not in prefix for name, value in values.items() if name not in own_names):
+        return f"/{HIDDEN}{route_path}"  # its segments would show an argument (rule V15)
+    names = {value: f"{{{name}}}" for name, value in values.items() if name not in own_names}
+    return "/".join(names.get(segment, segment) for segment in prefix) + route_path
 
 
 def describe_keys(document: dict[str, Any]) -> dict[str, Any]:
