@@ -15,7 +15,7 @@ from landed.idempotency.contract import Capabilities, describe_capabilities
 from landed.providers import Stripe, stripe_api
 from tests.effects.test_next_step import DAY, Shop
 from tests.support.databases import on_sqlite
-from tests.support.internals import effects
+from tests.support.internals import attempts, effects
 
 DECLARED = {"idempotency_ttl": DAY, "checks_key_first": True}
 VAGUE = (401, 403, 404, 407, 409, 425, 429)
@@ -170,6 +170,20 @@ async def test_a_changed_request_needs_a_recognized_body(app_db, part):
         for order in ("same", "changed", "recognized"):
             await attempt_twice(shop, effect, order)
     assert outcomes(shop) == {"same": False, "recognized": False}
+
+
+@on_sqlite
+async def test_a_bare_status_needs_a_record_of_the_first_request(app_db):
+    """An attempt has none if it was interrupted, or made by 0.1.0."""
+    shop = Shop(app_db, **DECLARED)
+    script(shop, None, 422)
+    effect = shop.effect(fail_on=422, has_done=True)
+    async with shop:
+        shop.enqueue(effect, 7)
+        await shop.work()
+        app_db.transact(lambda conn: conn.execute(update(attempts).values(response_digest=None)))
+        await shop.retry()
+    assert ([one["kind"] for one in app_db.incidents()], shop.results) == (["rejected_repeat"], [])
 
 
 @on_sqlite

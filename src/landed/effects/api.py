@@ -63,8 +63,8 @@ class Api:
             change between attempts, such as stock or a balance, and repeats its first response. While
             the key is remembered, an expected refusal of a retry is then final, although an earlier
             outcome was unknown. A 401, 403, 404, 407, 409, 425 or 429 counts only if the function
-            recognizes its body, with ``Rejected`` or a function in ``fail_on``. So does any status if
-            the request has changed. It applies only to a write that Landed records, and requires
+            recognizes its body, with ``Rejected`` or a function in ``fail_on``. So does any status unless
+            Landed has recorded that the request is unchanged. It applies only to a write that Landed records, and requires
             ``idempotency_ttl``. The running release's value also applies to effects that are already
             enqueued. If it is wrong, ``done`` can receive ``False`` for a write that was executed.
         read_only: Paths or glob patterns where a POST changes nothing, such as ``"/oauth/token"``.

@@ -518,7 +518,8 @@ class Shop:
             if checks_key_first and is_recorded and expects_sold_out and _is_sold_out(response):
                 is_vague = response.status_code == 409 and not function.reads_body
                 host = self._machine.host.name
-                self._history.record_stored("refused", work, is_vague=is_vague, host=host)
+                details = {"is_vague": is_vague, "is_bare": not function.reads_body, "host": host}
+                self._history.record_stored("refused", work, **details)
             if function.reads_body == "Rejected" and _is_sold_out(response):
                 raise Rejected("sold_out")
             if tests_errors or function.reads_body == "predicate":

@@ -325,6 +325,8 @@ class Oracle:
             ended = [f for f in self._find("ended") if f.host == fact.host]
             if fact.is_vague or self._was_frozen(fact) or (ended and ended[0].at_s < fact.at_s + 5):
                 continue
+            if fact.is_bare and self._may_lack_a_request(fact):
+                continue
             if fact.at_s > self._first("enqueued", fact.work).at_s + KEY_TTL_S - _KEY_MARGIN_S:
                 continue
             later = [
@@ -336,6 +338,16 @@ class Oracle:
             for one in later:
                 if one.verb == "sent" or one.kind in _UNKNOWN_KINDS:
                     yield f"{fact.work} was refused as expected, but then: {one}"
+
+    def _may_lack_a_request(self, refusal: Fact) -> bool:
+        """Return whether an earlier attempt may have no record of its request, to compare with the retry's."""
+        calls, sends = (
+            [f for f in self._find(verb, refusal.work) if f.number < refusal.number]
+            for verb in ("called", "sent")
+        )
+        since_s = self._first("enqueued", refusal.work).at_s
+        is_cut_off = any(since_s <= f.at_s <= refusal.at_s for f in self._find("ended"))
+        return is_cut_off or len(calls) > len(sends) or any(map(self._was_frozen, calls))
 
     def _is_decided(self, work: Work) -> bool:
         return any(self._find(verb, work) for verb in ("discarded", "misjudged"))

@@ -173,9 +173,9 @@ class RequestRecorder:
         return self.contract.ambiguity != "duplicates_tolerated"
 
     @property
-    def is_write_changed(self) -> bool:
-        """Whether the write is known to differ from that of an earlier attempt whose outcome is unknown."""
-        return self._endpoint is not None and self._endpoint.is_write_changed()
+    def is_same_write(self) -> bool:
+        """Whether the write is known to equal those of the earlier attempts whose outcome is unknown."""
+        return self._endpoint is not None and self._endpoint.is_same_write()
 
     @property
     def has_entered_host(self) -> bool:
@@ -676,7 +676,7 @@ def conclude_attempt(
             checks_key_first=recorder.api.checks_key_first,
             follows_key_check=refusal is not None
             and recorder.api.follows_key_check(refusal, recorder.key),
-            is_write_changed=refusal is not None and recorder.is_write_changed,
+            is_same_write=recorder.is_same_write,
             is_declared=is_declared,
             sends=sends,
             blocked=recorder.blocked,

@@ -6,7 +6,7 @@ Many providers scope keys per endpoint, so they would execute a write to another
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Collection
+from collections.abc import Callable
 from typing import Final
 
 import httpx
@@ -27,7 +27,7 @@ class EndpointGuard:
         effect: The effect's row from when the attempt began.
         contract: Its contract. Nothing is checked unless the key is what makes a retry safe.
         digest: A keyed hash function. A path can contain personal data or a secret.
-        earlier_writes: The results of ``digest_write`` in earlier attempts whose outcome is unknown.
+        earlier_write: The result of ``digest_write`` in every earlier attempt whose outcome is unknown.
     """
 
     def __init__(
@@ -35,9 +35,9 @@ class EndpointGuard:
         effect: EffectView,
         contract: Contract,
         digest: Callable[[bytes], bytes],
-        earlier_writes: Collection[bytes],
+        earlier_write: bytes | None,
     ) -> None:
-        self._earlier_writes = earlier_writes
+        self._earlier_write = earlier_write
         self._effect = effect
         self._digest = digest
         self._is_enabled = (
@@ -62,16 +62,16 @@ class EndpointGuard:
         return self._digest_of(*self._write) if self._write and self._is_enabled else None
 
     def digest_write(self) -> bytes | None:
-        """Return the digest of the recorded write with its query and body, or ``None`` if there is none."""
-        if self._write is None:
+        """Return the digest of the recorded write with its query and body, or ``None`` if they are not known."""
+        if self._write is None or self._write[0].extensions.get("is_streamed"):
             return None
         request, _ = self._write
         _, url, body = identify_write(request)
         return self._digest(digest_parts(self._digest_of(*self._write), url.query, body))
 
-    def is_write_changed(self) -> bool:
-        """Return whether an earlier write that may have been executed is known to differ from this one."""
-        return any(earlier != self.digest_write() for earlier in self._earlier_writes)
+    def is_same_write(self) -> bool:
+        """Return whether the recorded write is known to equal those of the earlier unknown attempts."""
+        return self._earlier_write is not None and self._earlier_write == self.digest_write()
 
     def describe(self) -> str | None:
         """Return the recorded write for an operator, such as ``POST /v1/charges/***/capture``.

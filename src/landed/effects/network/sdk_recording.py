@@ -168,7 +168,7 @@ def _begin(recorder: SdkRecorder, request: Any, body: Any, **extensions: Any) ->
         str(request.url),
         headers={"content-type": request.headers.get("content-type", "")},
         content=bytes(content) if isinstance(content, bytearray) else content,
-        extensions=extensions,
+        extensions={**extensions, "is_streamed": not is_bytes},
     )
     return recorder.begin(converted_request, request.headers, is_sdk=True)
 

@@ -161,6 +161,7 @@ _KEY_FIRST: Final = (
     " If {api} looks at the idempotency key before anything else, declare checks_key_first=True on its "
     "Api. An expected refusal then needs no operator. For a status that a proxy or a request in progress "
     "can cause, such as 404 or 409, the function must also recognize the body and raise Rejected. "
+    "That holds for every status if the request has changed or an attempt was interrupted. "
     "The write must go through `api` or a recorded client."
 )
 _STOPPED: Final = "Automatic retries have stopped, but nothing is lost. Fix the error, then retry."
