@@ -142,6 +142,7 @@ class Sighting(Struct, frozen=True, kw_only=True):
     at: int = 0
     marks: int = 0
     server: str | None = None
+    """The identity's ``server`` and ``objects``. A copy in the same cluster changes only the latter."""
     restores: str = "[]"
     is_paused: bool = False
     sidecar: str | None = None
@@ -235,7 +236,8 @@ def has_changed(seen_parameters: Any, *, on_postgres: bool, or_paused: bool) -> 
         lineage.c.restores != seen_parameters["seen_restores"],
     ]
     if on_postgres and seen_parameters["seen_server"] is not None:
-        changes.append(literal_column(f"({_SERVER})", Text) != seen_parameters["seen_server"])
+        server = literal_column(f"({_SERVER} || '/' || {_OBJECTS})", Text)
+        changes.append(server != seen_parameters["seen_server"])
     if or_paused:
         changes.append(lineage.c.is_paused)
     return exists().select_from(lineage).where(or_(*changes)).correlate_except(lineage)

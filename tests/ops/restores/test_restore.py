@@ -13,6 +13,7 @@ from sqlalchemy import event, select, update
 from sqlalchemy.orm import Session
 
 from landed import Api, NotFound, NotReplaceableError, Operator, ReceivedEvent
+from landed.db import lineage
 from landed.effects import Contract, Fence
 from landed.inbox import Message, MessageBatch
 from landed.ops import restores
@@ -610,3 +611,20 @@ async def test_after_a_restore_an_effect_that_raised_has_no_one_step_retry(datab
     async with shop:
         await shop.work()
     assert offered() == {"mark-succeeded", "mark-failed", "discard"}
+
+
+@ON_POSTGRES
+async def test_a_copy_in_the_same_cluster_blocks_sending_before_the_next_check(database, provider):
+    """The server, the tables' OIDs and the counter are the same."""
+    async with Shop(database.url, provider) as shop:
+        await shop.order("a")
+        runtime = shop.landed.runtime
+        assert not await runtime.database.read(lineage.is_sending_blocked)
+        for statement in (
+            "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = '{0}'",
+            'CREATE DATABASE "{0}_copy" TEMPLATE "{0}"',
+            'DROP DATABASE "{0}" WITH (FORCE)',
+            'ALTER DATABASE "{0}_copy" RENAME TO "{0}"',
+        ):
+            database.cluster.execute(statement.format(database.name))
+        assert await runtime.database.read(lineage.is_sending_blocked)

@@ -60,9 +60,11 @@ class Upgrade:
                         copy.write(block)
 
     def switch(self) -> None:
+        self.reconfigure(str(self.old.sockets), str(self.new.sockets))
+
+    def reconfigure(self, old: str, new: str) -> None:
         config = self._path / "pgbouncer.ini"
-        text = config.read_text().replace(str(self.old.sockets), str(self.new.sockets))
-        config.write_text(text)
+        config.write_text(config.read_text().replace(old, new))
         admin = f"host=127.0.0.1 port={self._port} user=app dbname=pgbouncer"
         with psycopg.connect(admin, autocommit=True) as connection:
             for command in ("PAUSE", "RELOAD", "RESUME"):
@@ -110,6 +112,23 @@ async def test_a_reader_is_not_behind_a_server_that_has_lost_writes(upgrade):
         upgrade.switch()
         page = await log.feed(FeedRead(0))
         assert (len(page.entries), page.next_after) == (1, (await log.info()).position)
+
+
+async def test_a_copy_in_the_same_cluster_is_one_restore(upgrade):
+    """Only the database's OID differs. The second process must not raise the epoch again."""
+    url = await upgrade.start(may_identify=True)
+    with psycopg.connect(upgrade.old.conninfo("template1"), autocommit=True) as connection:
+        connection.execute(  # the pooler keeps its connections
+            "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = 'postgres'"
+        )
+        connection.execute("CREATE DATABASE copy TEMPLATE postgres")
+    async with await connect(url) as first, await connect(url) as second:
+        await first.write(write(key(), 1))
+        before = await first.info()
+        upgrade.reconfigure("dbname=postgres", "dbname=copy")
+        for log in (first, second, first):
+            assert await versions_after(log, 0) == []
+            assert (await log.info()).restore_epoch == before.restore_epoch + 1
 
 
 async def test_a_replaced_server_that_can_lose_commits_gets_no_write(upgrade, monkeypatch):

@@ -130,7 +130,7 @@ def check_for_restore(
         installation=read_installation_id(db),
         at=now_us,
         marks=marks + 1 if is_marking else marks,
-        server=identity.server,
+        server=identity.server and f"{identity.server}/{identity.objects}",
         restores=latest.restores,
         is_paused=latest.is_paused,
         sidecar=sidecar,

@@ -258,9 +258,12 @@ class StatementPipeline:
 _TIMELINE: Final = (
     "pg_catalog.left(pg_catalog.pg_walfile_name(pg_catalog.pg_current_wal_insert_lsn()), 8)"
 )
+_DATABASE: Final = (
+    "(SELECT oid::bigint FROM pg_catalog.pg_database WHERE datname = pg_catalog.current_database())"
+)
 SERVER: Final = (
     "pg_catalog.concat_ws('/', extract(epoch FROM pg_catalog.pg_postmaster_start_time()), "
-    f"{_TIMELINE}, tableoid, log_id, restore_epoch, cluster, table_oid, timeline, shift)"
+    f"{_TIMELINE}, {_DATABASE}, tableoid, log_id, restore_epoch, cluster, table_oid, timeline, shift)"
 )
 """SQL expression on ``landed_log`` that changes whenever the server or the log may be another one.
 
@@ -276,7 +279,7 @@ _STORED_IDENTITY: Final = (
 )
 _NOW: Final = (
     f"SELECT {_TIMELINE}, 'landed.landed_log'::regclass::oid::bigint, pg_current_xact_id()::text::bigint, "
-    "coalesce((SELECT max(position) FROM landed.landed_log_entries), 0)"
+    f"coalesce((SELECT max(position) FROM landed.landed_log_entries), 0), {_DATABASE}"
 )
 
 
@@ -299,10 +302,12 @@ class CheckedServer(NamedTuple):
     """The value of ``SERVER``. The identity is valid in a transaction that sees the same value."""
     highest: int
     """The highest stored position."""
+    database: int
+    """The database's OID. Nothing else distinguishes a copy by ``CREATE DATABASE … TEMPLATE``."""
 
 
 def sync_identity(
-    connection: psycopg.Connection[Any], limits: Limits, known: LogIdentity | None = None
+    connection: psycopg.Connection[Any], limits: Limits, known: CheckedServer | None = None
 ) -> CheckedServer:
     """Detect a database restore or failover, and return the log's UUID and restore counter.
 
@@ -310,7 +315,7 @@ def sync_identity(
     created if it is missing. A restore increments the counter. After a restore or a failover,
     new log positions skip ahead, so that no earlier position is reused. See rule G3 in docs/development/rules.
 
-    ``known`` is the identity that this process saw last. A backup may have a lower counter.
+    ``known`` is what this process saw last. A backup may have a lower counter.
 
     Raises:
         IncompatibleStorageError: The sharding settings differ, or the log's positions are exhausted.
@@ -330,20 +335,28 @@ def sync_identity(
                 _check_sharding(stored, limits)
             now = connection.execute(_NOW).fetchone()
             assert now is not None
-            timeline, table_oid, xid, highest = now
+            timeline, table_oid, xid, highest, database = now
             if stored is None:
                 identity = _create_identity(connection, limits, cluster, table_oid, timeline)
-                return CheckedServer(identity, _read_token(connection), highest)
+                return CheckedServer(identity, _read_token(connection), highest, database)
+            if known is not None and known.identity.log_id != stored.log_id:
+                known = None
+            seen_epoch = 0 if known is None else known.identity.restore_epoch
             is_promoted = stored.timeline != timeline
             is_copy = (
                 stored.table_oid != table_oid
                 or cluster not in ("", stored.cluster)
+                # The row has no place for this OID. A higher epoch shows that another process has noticed.
+                or (
+                    known is not None
+                    and known.database != database
+                    and stored.restore_epoch <= seen_epoch
+                )
                 # Two clusters can give a table the same OID, but transaction ids never go back in one.
                 or (not is_promoted and xid + stored.shift < highest >> ORDINAL_BITS)
             )
             identity = LogIdentity(stored.log_id, stored.restore_epoch)
             if is_copy:
-                seen_epoch = known.restore_epoch if known and known.log_id == stored.log_id else 0
                 identity = LogIdentity(stored.log_id, max(stored.restore_epoch, seen_epoch) + 1)
             else:
                 cluster = stored.cluster  # another role may be able to read it
@@ -360,7 +373,7 @@ def sync_identity(
                     "timeline = %s, shift = %s",
                     (identity.restore_epoch, cluster, table_oid, timeline, shift),
                 )
-            return CheckedServer(identity, _read_token(connection), highest)
+            return CheckedServer(identity, _read_token(connection), highest, database)
     except psycopg.Error as error:
         raise storage_error(error, TransactionPhase.WORKING, doing="opening the log") from error
 
@@ -480,8 +493,7 @@ class Sessions:
 
     def check_identity(self, connection: psycopg.Connection[Any]) -> CheckedServer:
         """Call ``sync_identity``, and store its result in ``checked``."""
-        known = None if self.checked is None else self.checked.identity
-        checked = sync_identity(connection, self._limits, known)
+        checked = sync_identity(connection, self._limits, self.checked)
         self.checked = checked
         return checked
 
