@@ -129,6 +129,8 @@ class StoreHooks(NamedTuple):
     """Rejects a release that has renamed something in the log, and records one that has started."""
     check_release: Callable[[], Coroutine[Any, Any, list[str]]]
     """Returns the reasons for which it would reject this release."""
+    probe_release: Callable[[], list[str]]
+    """Returns those that are known so far, even if the log does not respond."""
     confirm_change: Callable[[str], Coroutine[Any, Any, bool]]
     """Accepts the change of a name such as ``aggregate card``, and returns whether the log knows it."""
 
@@ -212,6 +214,7 @@ class Resources:
         runtime = self._create_runtime()
         self.keys.runtime = runtime
         runtime.find_history = self.find_history
+        runtime.probe_release = self._probe_release
         runtime.declarations.append(self._declare_settings)
         runtime.on_open.append(records.register_all)
         runtime.on_prepare.append(
@@ -364,12 +367,16 @@ class Resources:
             await asyncio.to_thread(self._reopen)
         self.runtime.load_secrets(ENVIRON)
         policy_of(self.runtime.registry)
-        async with self._guard_startup():
+        async with self.guard_startup():
             await self.runtime.run_off_loop(self.runtime.prepare)
         for follower in self.runtime.followers:
             await follower.start()
 
-    def _guard_startup(self) -> AbstractAsyncContextManager[None]:
+    def _probe_release(self) -> list[str]:
+        return [] if self.store is None else self.store.probe_release()
+
+    def guard_startup(self) -> AbstractAsyncContextManager[None]:
+        """Return a context manager that checks the names in the event log, and then records them."""
         return nullcontext() if self.store is None else self.store.guard_startup()
 
     @asynccontextmanager
@@ -409,7 +416,7 @@ class Resources:
                     stack.push_async_callback(lambda: worker_task)
                     stack.callback(worker.stop)
             else:
-                async with self._guard_startup():
+                async with self.guard_startup():
                     pass
             await stack.enter_async_context(self.expiring_responses())
             yield

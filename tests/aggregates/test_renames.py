@@ -5,17 +5,23 @@ from __future__ import annotations
 import random
 import re
 import shlex
+import socket
 import sys
 from collections.abc import Iterator
 from contextlib import closing, contextmanager, nullcontext
-from types import SimpleNamespace
+from itertools import count
+from types import SimpleNamespace, new_class
+from typing import NamedTuple
 from uuid import uuid4
 
+import flask
 import pytest
+from sqlalchemy import create_engine
 
-from landed import ConfigurationError, Key, Landed, Tenants
+from landed import ConfigurationError, Key, Landed, Tenants, aggregates
 from landed.aggregates import Store, releases
 from landed.db.tables import functions, meta
+from landed.flask import init_app
 from landed.log import Event, FeedRead, Write, connect
 from tests.aggregates.shop import Card, evolve_card, issue
 from tests.aggregates.test_handlers import Cards, recording, redeem
@@ -94,7 +100,12 @@ async def read_feed(url: str) -> object:
     ("before", "kind", "after", "fix"),
     [
         ({}, "gift_card", {}, 'store.aggregate("card", …)'),
-        ({}, "card", {"name": "cards"}, 'Landed("shop", …)'),
+        (
+            {},
+            "card",
+            {"name": "cards"},
+            'Landed("shop", …). In tests, use Store(landed, "memory:")',
+        ),
         ({}, "card", {"has_tenants": True}, "Keep tenants="),
         ({"has_tenants": True}, "card", {}, "Keep tenants="),
         ({"has_tenants": True}, "card", {"has_tenants": True, "shared": True}, "shared=False"),
@@ -117,23 +128,203 @@ def test_a_rename_is_rejected_until_it_is_confirmed(log, cli, before, kind, afte
     assert Release(log, kind, **after).issue(kind) == 2
 
 
-@pytest.mark.parametrize("seed", range(3))
-def test_only_a_new_release_that_replaces_a_name_with_data_is_rejected(file_log, seed):
+class Code(NamedTuple):
+    """One version of a code base. An aggregate has a number, which a rename does not change."""
+
+    module: str
+    names: dict[int, str]
+
+    @contextmanager
+    def run(self, log: str) -> Iterator[Release]:
+        """Declare the aggregates as a process would that has no other code base on its path."""
+        module = "__main__" if self.module.endswith(".py") else self.module
+        with pytest.MonkeyPatch.context() as patch, closing(release := Release(log)):
+            patch.setitem(sys.modules, module, SimpleNamespace(__file__=self.module))
+            for number, name in self.names.items():
+                arguments = name, Card(), evolve_with(f"changed{number}")
+                scope = {"__name__": module, "store": release.store, "arguments": arguments}
+                release.kinds[name] = eval("store.aggregate(*arguments)", scope)
+            yield release
+
+
+class Created(aggregates.Event, name="created"):
+    """An event that unrelated aggregates have."""
+
+
+def create(card: Card) -> list[Created]:
+    return [Created()]
+
+
+def evolve_with(name: str):
+    def evolve(card, event):
+        return Card(card.cents + 1)
+
+    own = new_class(name, (aggregates.Event,), {"name": name})
+    evolve.__annotations__ = {"card": Card, "event": Created | own, "return": Card}
+    return evolve
+
+
+def use(release: Release, name: str) -> None:
+    release.store.execute_sync(release.kinds[name]["1"], create, key=Key.shared(str(uuid4())))
+
+
+@pytest.mark.parametrize(
+    "seed", [4, *(pytest.param(n, marks=pytest.mark.slow) for n in range(5, 30))]
+)
+def test_only_a_new_release_that_replaces_a_name_with_data_is_rejected(file_log, cli, seed):
+    """Two services and two scripts change, and old releases return. The oracle knows only the edits."""
     rng = random.Random(seed)
-    started, recorded, balances = [], set(), dict.fromkeys("abcde", 0)
-    for _ in range(20):
-        kinds = set(rng.sample("abcde", rng.randint(1, 3)))
-        release = Release(file_log, *kinds)
-        has_lost_data = any(balances[kind] for kind in recorded - kinds)
-        if kinds not in started and kinds - recorded and has_lost_data:
-            with pytest.raises(ConfigurationError, match="looks like a rename"):
-                release.load()
-            continue
-        assert release.load() == {kind: balances[kind] for kind in kinds}
-        recorded = recorded | kinds if kinds in started else kinds
-        started.append(kinds)
-        if rng.random() < 0.4:
-            balances[min(kinds)] = release.issue(min(kinds))
+    numbers = count(10)
+    modules = ["web", "till", "load.py", "export.py"]
+    newest = [Code(module, {1: "card", 2 + n: f"own{n}"}) for n, module in enumerate(modules)]
+    started: list[Code] = []
+    used: set[str] = set()
+    for _ in range(40):
+        base = rng.randrange(len(newest))
+        module, names = newest[base].module, dict(newest[base].names)
+        edit = rng.choice(["return", "return", "add", "drop", "replace", "rename", "move"])
+        old, new = rng.choice(list(names)), next(numbers)
+        lost = None
+        if newest[base] not in started:
+            edit = "none"
+        if edit in ("replace", "rename", "move") or (edit == "drop" and len(names) > 1):
+            lost = names.pop(old)
+        if edit in ("add", "replace", "rename", "move"):
+            names[new if edit in ("add", "replace") else old] = f"name{new}"
+        code = Code(f"v{new}{module}" if edit == "move" else module, names)
+        if edit == "return":
+            code = rng.choice(started)
+        with code.run(file_log) as release:
+            if edit != "drop" and lost in used:
+                with pytest.raises(ConfigurationError, match=f"has aggregate {lost},") as raised:
+                    release.load()
+                if rng.random() < 0.5:
+                    continue
+                for problem in str(raised.value).splitlines():
+                    assert cli(release.landed, command_in(problem))[0] == 0
+            release.load()
+            for number, name in code.names.items():
+                if number % 4 and name not in used:  # the others never get events
+                    use(release, name)
+                    used.add(name)
+        if code not in started:  # a drop that restores an earlier release is a rollback
+            started.append(code)
+            newest[base] = code
+
+
+def test_events_that_a_kept_name_has_too_prove_no_rename(file_log):
+    """The dropped name has returned with a rollback."""
+    Release(file_log, "card", "coupon").issue("coupon")
+    Release(file_log, "card").load()
+    Release(file_log, "card", "coupon").load()
+    assert Release(file_log, "card", "invoice").issue("invoice") == 1
+
+
+def test_a_rename_in_two_releases_is_rejected(file_log):
+    with Code("web", {1: "card", 2: "order"}).run(file_log) as release:
+        use(release, "order")
+    with Code("web", {1: "card"}).run(file_log) as release:
+        release.load()
+    with (
+        Code("web", {1: "card", 2: "purchase"}).run(file_log) as release,
+        pytest.raises(ConfigurationError, match="aggregate order"),
+    ):
+        release.load()
+
+
+def test_a_folder_without_code_is_no_module(file_log, tmp_path, monkeypatch):
+    (tmp_path / "cards" / "__pycache__").mkdir(parents=True)
+    monkeypatch.syspath_prepend(tmp_path)
+    with Code("cards", {1: "card"}).run(file_log) as release:
+        use(release, "card")
+    with (
+        Code("gift_cards", {1: "gift_card"}).run(file_log) as release,
+        pytest.raises(ConfigurationError, match="aggregate card"),
+    ):
+        release.load()
+
+
+@contextmanager
+def web(tmp_path, log: str, kind: str, name: str = "shop") -> Iterator[SimpleNamespace]:
+    """A Flask application with a database of its own, a job and an aggregate."""
+    engine = create_engine(f"sqlite:///{tmp_path}/{name}.db")
+    landed = Landed(name, engine)
+    landed.job(name="mail", atomic=False)(lambda: None)
+    Store(landed, log).aggregate(kind, Card(), evolve_card)
+    init_app(landed, app := flask.Flask(name))
+    try:
+        yield SimpleNamespace(
+            landed=landed, probe=lambda: app.test_client().get("/landed/readyz").status_code
+        )
+    finally:
+        landed.close_sync()
+        engine.dispose()
+
+
+@pytest.fixture
+def visits(monkeypatch) -> list[object]:
+    """The comparisons that readiness has started. It waits for them even on a slow machine."""
+    started = []
+    start_visit = releases.SharedLog.start_visit
+
+    def count_visit(log, work):
+        started.append(start_visit(log, work))
+        return started[-1]
+
+    monkeypatch.setattr(releases.SharedLog, "start_visit", count_visit)
+    monkeypatch.setattr(releases, "PROBE_WAIT_S", 60)
+    monkeypatch.setattr(releases, "PROBE_PAUSE_S", 600)
+    return started
+
+
+def test_a_renamed_release_is_not_ready_until_it_is_confirmed(log, tmp_path, cli, visits):
+    """Afterwards, a probe does not read the log, and another process can open it."""
+    Release(log, "card").issue("card")
+    with web(tmp_path, log, "gift_card") as site:
+        assert [site.probe(), site.probe()] == [503, 503]
+        assert cli(site.landed, 'admin remove-handler "aggregate card"')[0] == 0
+        assert [site.probe() for _ in range(3)] == [200] * 3
+        assert len(visits) == 3
+        assert Release(log, "card").load() == {"card": 1}
+
+
+def test_readiness_repeats_the_check_of_a_locked_log(file_log, tmp_path, visits, monkeypatch):
+    old = Release(file_log, "card")
+    old.store.execute_sync(old.kinds["card"]["1"], issue, 1, key=Key.shared("first"))
+    with web(tmp_path, file_log, "gift_card") as site:
+        assert ([site.probe() for _ in range(3)], len(visits)) == ([200] * 3, 1)
+        old.close()
+        monkeypatch.setattr(releases, "PROBE_PAUSE_S", 0)
+        assert site.probe() == 503
+
+
+def test_readiness_does_not_need_a_silent_log(tmp_path, visits, monkeypatch):
+    monkeypatch.setattr(releases, "PROBE_WAIT_S", 0)
+    silent = socket.create_server(("127.0.0.1", 0))
+    with web(tmp_path, f"landed://127.0.0.1:{silent.getsockname()[1]}", "card") as site, silent:
+        assert [site.probe(), site.probe()] == [200, 200]
+        assert [visit.done() for visit in visits] == [False]
+
+
+def test_the_webhook_receiver_rejects_a_rename(file_log, tmp_path, monkeypatch, capsys):
+    Release(file_log, "card").issue("card")
+    with web(tmp_path, file_log, "gift_card") as site:
+        monkeypatch.setitem(sys.modules, "renamed", site)
+        monkeypatch.setattr("landed.cli.worker._serve", lambda *_: pytest.fail("It has started."))
+        assert run(["receive", "renamed:landed", "--listen", "127.0.0.1:0"]) != 0
+    assert "aggregate card" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("has_file", [False, True])
+def test_an_application_without_tables_can_confirm(file_log, tmp_path, cli, visits, has_file):
+    Release(file_log, "card").issue("card")
+    if has_file:
+        (tmp_path / "second.db").touch()
+    with web(tmp_path, file_log, "card", "second") as site:
+        assert site.probe() == 503
+        assert cli(site.landed, 'admin remove-handler "application shop"')[0] == 0
+        assert cli(site.landed, "doctor")[0] != 0
+        assert site.probe() == 200
 
 
 async def test_a_lifespan_records_and_checks_without_holding_the_log(file_log):
@@ -183,6 +374,30 @@ async def test_a_renamed_projection_is_rejected(app_db):
     with pytest.raises(ConfigurationError, match=r'store.projection\("totals"'):
         await renamed.landed.start()
     await renamed.__aexit__()
+
+
+@on_sqlite
+@pytest.mark.parametrize("is_same", [True, False])
+async def test_a_projection_of_other_code_is_known_by_its_functions(app_db, is_same):
+    def add(event, db):
+        pass
+
+    def count_up(event, db):
+        pass
+
+    def release(module: str, name: str, function) -> Cards:
+        cards = Cards(app_db)
+        scope = {"__name__": module, "store": cards.store, "name": name}
+        projection = eval("store.projection(name, version=1, reset=lambda db: None)", scope)
+        projection.on(cards.cards)(function)
+        return cards
+
+    async with release("web", "totals", add) as cards:
+        await cards.do(redeem, "7", 1)
+    other = release("reports", "sums", add if is_same else count_up)
+    with pytest.raises(ConfigurationError, match="projection totals") if is_same else nullcontext():
+        await other.landed.start()
+    await other.__aexit__()
 
 
 def test_a_module_that_is_not_imported_keeps_its_names(file_log, tmp_path, monkeypatch):

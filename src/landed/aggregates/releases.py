@@ -12,10 +12,14 @@ from __future__ import annotations
 import asyncio
 import hashlib
 import logging
+import sys
+import threading
 import time
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator, Callable, Iterable
+from concurrent.futures import Future, wait
 from contextlib import asynccontextmanager, suppress
-from typing import Final, Generic, TypeVar
+from pathlib import Path
+from typing import Final, Generic, NamedTuple, TypeVar
 from uuid import UUID
 
 import msgspec
@@ -42,6 +46,10 @@ T = TypeVar("T")
 
 SEARCH_S: Final = 10.0
 """How long a release that looks like a rename searches the feed for data under a name."""
+PROBE_WAIT_S: Final = 2.0
+"""How long readiness waits for a comparison."""
+PROBE_PAUSE_S: Final = 10.0
+"""How long readiness leaves a log alone that it could not read."""
 _HIDDEN_PAUSE_S: Final = 0.05
 _CONFLICTS_MAX: Final = 10
 _APPLICATIONS: Final = AggregateKey(INTERNAL, INTERNAL, INTERNAL)
@@ -49,19 +57,49 @@ _APPLICATIONS: Final = AggregateKey(INTERNAL, INTERNAL, INTERNAL)
 _LOG: Final = logging.getLogger("landed")
 
 
-class Declaration(Struct, frozen=True, omit_defaults=True):
-    """What is known of one name."""
+class Declaration(NamedTuple):
+    """One name in this process."""
 
     has_tenants: bool = False
     """Whether a tenant is part of its ids."""
     module: str = ""
-    """Distinguishes a deleted declaration from one that a process has not imported."""
+    list_events: Callable[[], Iterable[str]] = tuple
+    """It is called late, because a projection gets its functions after its name."""
+
+
+class _Entry(Struct, omit_defaults=True):
+    """One name in the record. It is never removed, because its events stay too."""
+
+    has_tenants: bool = False
+    modules: set[str] = set()
+    """The modules that declare it, in all code bases. It is empty once each has dropped it."""
+    events: set[str] = set()
+    """They identify it under another name, where its modules prove nothing."""
+
+
+def _identify(module: str) -> str:
+    """Return a module's name in the record. That of a script differs from those of other scripts."""
+    if module not in ("__main__", "__mp_main__"):
+        return module
+    script = sys.modules.get(module)
+    spec = getattr(script, "__spec__", None)
+    return f"script {spec.name if spec else Path(getattr(script, '__file__', '')).name}"
+
+
+def _is_visible(module: str) -> bool:
+    """Return whether this process has all names that a recorded module still declares."""
+    if module.startswith("script "):  # an interactive session has no name
+        return module == _identify("__main__") != "script "
+    # Several code bases may share a namespace package, which has no file.
+    package = sys.modules.get(module.partition(".")[0])
+    is_ours = getattr(package, "__file__", None) is not None
+    return module in sys.modules or (is_ours and not is_unimported(module))
 
 
 class _Record(Struct):
     """The names of one application."""
 
-    declarations: dict[str, Declaration] = {}
+    entries: dict[str, _Entry] = {}
     """By kind and name, such as ``aggregate card``."""
     started: set[str] = set()
     """The digests of all releases that have started."""
@@ -135,9 +173,18 @@ class ReleaseCheck:
         self._key = AggregateKey(names.org, INTERNAL, names.derive("names"))
         self._declarations = {TENANTS: Declaration(has_tenants)}
         self._checked = self._declarations
+        self._problems: list[str] = []
+        """What the latest comparison has found, or suspects while it searches the feed."""
+        self._passed = self._declarations
+        """The declarations in which a comparison has last found no problem."""
+        self._probe: Future[list[str]] | None = None
+        self._probed_at_s = 0.0
+        self._wait_until_s = 0.0
+        self._probing = threading.Lock()
 
     def declare(self, name: str, declaration: Declaration) -> None:
         """Add a name such as ``aggregate card``. It is checked before the log's next use."""
+        declaration = declaration._replace(module=_identify(declaration.module))
         self._declarations = {**self._declarations, name: declaration}
         self._log.is_guarded = False
 
@@ -154,9 +201,7 @@ class ReleaseCheck:
             LandedError: The log cannot be read.
         """
         declarations = self._declarations
-        is_due = self._checked is not declarations and not (
-            self._log.is_in_memory or self._is_in_harness()
-        )
+        is_due = self._is_due()
         problems = []
         try:
             if is_due and not environment_flag("LANDED_DEV"):
@@ -178,6 +223,32 @@ class ReleaseCheck:
                 return
         self._checked = declarations
 
+    def _is_due(self) -> bool:
+        return self._checked is not self._declarations and not (
+            self._log.is_in_memory or self._is_in_harness()
+        )
+
+    def probe(self) -> list[str]:
+        """Return the problems that are known, for a readiness probe. Writes nothing.
+
+        Flask and Django have no startup, so this starts the comparison. A log that cannot be read is no
+        problem, and delays only the first probe.
+        """
+        if self._passed is self._declarations or environment_flag("LANDED_DEV"):
+            return []
+        with self._probing, suppress(LandedError):
+            now_s = time.monotonic()
+            # A rejected release must notice its confirmation.
+            is_urgent = self._probe is None or (self._probe.done() and bool(self._problems))
+            if (is_urgent or now_s >= self._probed_at_s + PROBE_PAUSE_S) and self._is_due():
+                self._probe = self._log.start_visit(self._find_problems)
+                self._probed_at_s = now_s
+                if is_urgent:
+                    self._wait_until_s = now_s + PROBE_WAIT_S
+        if self._probe is not None:
+            wait([self._probe], max(0, self._wait_until_s - time.monotonic()))
+        return self._problems
+
     async def _record(self, log: Log) -> None:
         stored = _Stored(log, self._key, _Record)
         if self._digest() not in (await stored.read()).started:
@@ -191,20 +262,35 @@ class ReleaseCheck:
         applications.setdefault(self._application, set()).update(self._list("aggregate"))
 
     def _add_release(self, record: _Record) -> None:
-        # A release that has started before drops nothing, because a newer one may run beside it.
-        if self._digest() not in record.started:
+        # A release that has started before moves no name, because a newer one may run beside it.
+        is_new = self._digest() not in record.started
+        if is_new:
             record.started.add(self._digest())
-            record.declarations = {
-                name: old for name, old in record.declarations.items() if is_unimported(old.module)
-            }
-            # Otherwise a confirmation that was never used would apply to a much later release.
-            for name, declaration in self._declarations.items():
-                if record.confirmed.get(name) == declaration.has_tenants:
-                    del record.confirmed[name]
-        record.declarations.update(self._declarations)
+            self._use_confirmations(record)
+            for entry in record.entries.values():
+                entry.modules = {module for module in entry.modules if not _is_visible(module)}
+        for name, declaration in self._declarations.items():
+            entry = record.entries.setdefault(name, _Entry())
+            entry.has_tenants = declaration.has_tenants
+            entry.events = set(declaration.list_events())
+            if is_new and declaration.module:
+                entry.modules.add(declaration.module)
+
+    def _use_confirmations(self, record: _Record) -> None:
+        """Remove the confirmations that would otherwise apply to a much later release."""
+        for name in record.confirmed.keys() & record.entries.keys():
+            if name in self._declarations:
+                is_spent = self._declarations[name].has_tenants == record.confirmed[name]
+            else:  # other code may still have the name, and rename it later
+                is_shared = not all(map(_is_visible, record.entries[name].modules))
+                is_spent = is_shared and bool(self._find_successors(name, record))
+            if is_spent:
+                del record.confirmed[name]
 
     def _digest(self) -> str:
-        release = sorted((name, new.has_tenants) for name, new in self._declarations.items())
+        release = sorted(
+            (name, new.has_tenants, new.module) for name, new in self._declarations.items()
+        )
         return hashlib.sha256(msgspec.json.encode(release)).hexdigest()[:16]
 
     def _list(self, kind: str) -> set[str]:
@@ -220,25 +306,53 @@ class ReleaseCheck:
         return await self._log.visit(self._find_problems, may_create=False)
 
     async def _find_problems(self, log: Log) -> list[str]:
+        declarations = self._declarations
         record = await _Stored(log, self._key, _Record).read()
         if self._digest() in record.started:
-            return []
-        if not record.started:
-            return await self._check_new_application(log, record)
-        return [
-            with_confirmation(problem, name)
-            for name, old in sorted(record.declarations.items())
+            problems = []
+        elif record.started:
+            problems = await self._check_names(log, record)
+        else:
+            problems = await self._check_new_application(log, record)
+        self._problems = problems
+        if not problems:
+            self._passed = declarations
+        return problems
+
+    async def _check_names(self, log: Log, record: _Record) -> list[str]:
+        suspects = {
+            name: with_confirmation(problem, name)
+            for name, old in sorted(record.entries.items())
             if record.confirmed.get(name) != old.has_tenants
             and (problem := self._check_name(name, old, record))
-            and await self._search_data(log, name) is not False
+        }
+        self._problems = list(suspects.values())
+        return [
+            problem
+            for name, problem in suspects.items()
+            if await self._search_data(log, name) is not False
         ]
 
-    def _check_name(self, name: str, old: Declaration, record: _Record) -> str | None:
+    def _find_successors(self, name: str, record: _Record) -> set[str]:
+        """Return the added names that may be the new name of one that this process lacks."""
+        old = record.entries[name]
+        own = self._list(name.partition(" ")[0])
+        added = {new for new in own if not record.entries.get(new, _Entry()).modules}
+        if any(map(_is_visible, old.modules)):
+            return added
+        if not old.events or any(map(is_unimported, old.modules)):
+            return set()
+        # It was dropped earlier, has moved, or belongs to other code. Only its events can tell,
+        # and they prove nothing if a name that is not new has them too.
+        alike = {new for new in own if old.events <= set(self._declarations[new].list_events())}
+        return alike if alike <= added else set()
+
+    def _check_name(self, name: str, old: _Entry, record: _Record) -> str | None:
         kind, _, stored_name = name.partition(" ")
         new = self._declarations.get(name)
         if new is None:
-            added = ", ".join(sorted(self._list(kind) - record.declarations.keys()))
-            if not added or is_unimported(old.module):
+            added = ", ".join(sorted(self._find_successors(name, record)))
+            if not added:
                 return None
             risk = "hide its events" if kind == "aggregate" else "apply its events again"
             return (
@@ -252,7 +366,7 @@ class ReleaseCheck:
                 f"Tenants were {'on' if old.has_tenants else 'off'}. A tenant is part of the id of every "
                 "aggregate and key, so this release would hide stored events. Keep tenants= as it was."
             )
-        if record.declarations[TENANTS] != self._declarations[TENANTS]:
+        if record.entries[TENANTS].has_tenants != self._declarations[TENANTS].has_tenants:
             return None  # that is the one problem
         return (
             f"The option shared= of {name} has changed. It is part of every id, so this release would "
@@ -265,18 +379,21 @@ class ReleaseCheck:
             for other, common in (await self._find_namesakes(log)).items()
             if f"application {other}" not in record.confirmed
         ]
-        # An application that has data is not new, although an older Landed has recorded nothing.
-        if not others or await self._search_data(log, f"application {self._application}"):
-            return []
-        return [
+        suspects = [
             with_confirmation(
                 f"The application {self._application!r} is new in this log, and {other!r} also has "
                 f"{', '.join(sorted(common))}. This looks like a rename, which would hide all events "
-                f'and used keys. If it is one, keep the name: Landed("{other}", …).',
+                f'and used keys. If it is one, keep the name: Landed("{other}", …). '
+                'In tests, use Store(landed, "memory:"), or set LANDED_DEV=1 to skip this check.',
                 f"application {other}",
             )
             for other, common in others
         ]
+        self._problems = suspects
+        # An application that has data is not new, although an older Landed has recorded nothing.
+        if not suspects or await self._search_data(log, f"application {self._application}"):
+            return []
+        return suspects
 
     async def _find_namesakes(self, log: Log) -> dict[str, set[str]]:
         """Return the other applications that have some of this one's aggregate names, with those names."""
@@ -325,8 +442,8 @@ class ReleaseCheck:
         async def confirm_in(log: Log) -> bool:
             stored = _Stored(log, self._key, _Record)
             namesakes = await self._find_namesakes(log)
-            known = {f"application {other}": Declaration() for other in namesakes}
-            old = (known | (await stored.read()).declarations).get(name)
+            known = {f"application {other}": _Entry() for other in namesakes}
+            old = (known | (await stored.read()).entries).get(name)
             if old is not None:
                 confirmation = {name: old.has_tenants}
                 await stored.update(

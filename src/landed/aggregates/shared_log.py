@@ -170,6 +170,10 @@ class SharedLog:
         """
         return await self._run_on_loop(partial(self._visit, work, may_create=may_create))
 
+    def start_visit(self, work: Callable[[Log], Coroutine[Any, Any, T]]) -> Future[T]:
+        """Start ``visit`` in the background, without creating a log."""
+        return self._submit(partial(self._visit, work, may_create=False))
+
     async def _visit(self, work: Callable[[Log], Coroutine[Any, Any, T]], *, may_create: bool) -> T:
         async with self._opening:
             if self._log is None:

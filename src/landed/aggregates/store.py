@@ -148,6 +148,7 @@ class Store:
             find_id=self._inspector.find_id,
             guard_startup=partial(self._release.guard, is_startup=True),
             check_release=self._release.find_problems,
+            probe_release=self._release.probe,
             confirm_change=self._release.confirm,
         )
 
@@ -202,7 +203,8 @@ class Store:
         if self._aggregates.setdefault(self._names.type_of(name).bytes, aggregate) is not aggregate:
             raise ConfigurationError(f"Two aggregates have the name {name}. Rename the new one.")
         has_tenants = self._landed._resources.settings.tenants is not None and not shared
-        self._release.declare(f"aggregate {name}", Declaration(has_tenants, calling_module()))
+        declaration = Declaration(has_tenants, calling_module(), aggregate._events.keys)
+        self._release.declare(f"aggregate {name}", declaration)
         return aggregate
 
     # --- Commands
@@ -498,7 +500,8 @@ class Store:
             ConfigurationError: An argument is invalid, or another projection has the name.
         """
         projection = self._projections.add(name, version=version, reset=reset, timeout=timeout)
-        self._release.declare(f"projection {name}", Declaration(module=calling_module()))
+        declaration = Declaration(False, calling_module(), projection._definition.list_functions)
+        self._release.declare(f"projection {name}", declaration)
         return projection
 
     def _is_in_harness(self) -> bool:

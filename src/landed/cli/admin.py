@@ -39,7 +39,7 @@ _REPORTED_AT_ONCE: Final = 200
 """Few enough tasks for one transaction that SQLite's other writers do not time out."""
 
 
-@command(admin)
+@command(admin, needs_tables=False)
 def remove_handler(
     db: OpenedDatabase | None,
     app: Landed | None,

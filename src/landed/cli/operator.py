@@ -72,6 +72,10 @@ class _NotStartedError(ConfigurationError):
     """The database has tables but no application's name, as when only ``landed.run`` is used."""
 
 
+class _NoTablesError(ConfigurationError):
+    """The database has none of Landed's tables, or its file does not exist."""
+
+
 class CommandResult(NamedTuple):
     """The output of a command."""
 
@@ -101,7 +105,11 @@ def report_change(
 
 
 def command(
-    group: typer.Typer, name: str | None = None, *, why: str | None = None
+    group: typer.Typer,
+    name: str | None = None,
+    *,
+    why: str | None = None,
+    needs_tables: bool = True,
 ) -> Callable[[Callable[..., CommandResult]], Callable[..., CommandResult]]:
     """Return a decorator that registers a function as a CLI command in ``group``.
 
@@ -113,17 +121,19 @@ def command(
         group: The command group.
         name: The command's name. Defaults to the function's name.
         why: The default for the command's ``--reason`` option, which is otherwise required.
+        needs_tables: If false, ``db`` is ``None`` for an application with a store and an empty database.
     """
 
     def add(function: Callable[..., CommandResult]) -> Callable[..., CommandResult]:
-        group.command(name or function.__name__.replace("_", "-"))(with_options(function, why=why))
+        run = with_options(function, why=why, needs_tables=needs_tables)
+        group.command(name or function.__name__.replace("_", "-"))(run)
         return function
 
     return add
 
 
 def with_options(
-    function: Callable[..., CommandResult], *, why: str | None = None
+    function: Callable[..., CommandResult], *, why: str | None = None, needs_tables: bool = True
 ) -> Callable[..., None]:
     """Wrap a function as a typer command that prints the ``CommandResult`` it returns.
 
@@ -151,7 +161,9 @@ def with_options(
                 token = TARGET.set(_format_target(url, app))
                 stack.callback(TARGET.reset, token)
                 if has_app and target_app is not None:
-                    arguments["app"], arguments["db"] = _open_app(stack, target_app)
+                    arguments["app"], arguments["db"] = _open_app(
+                        stack, target_app, needs_tables=needs_tables
+                    )
                 else:
                     arguments["db"] = None
                     if target_url or target_app or not is_optional:
@@ -189,7 +201,9 @@ def with_options(
     return run
 
 
-def _open_app(stack: ExitStack, target: str) -> tuple[Landed, OpenedDatabase | None]:
+def _open_app(
+    stack: ExitStack, target: str, *, needs_tables: bool
+) -> tuple[Landed, OpenedDatabase | None]:
     """Load an application and open its database, which is ``None`` if it has only aggregates or keys."""
     from landed.cli.options import load_app
 
@@ -198,7 +212,8 @@ def _open_app(stack: ExitStack, target: str) -> tuple[Landed, OpenedDatabase | N
     try:
         return app, stack.enter_context(open_database(None, app))
     except ConfigurationError as e:
-        if not (has_only_aggregates or isinstance(e, _NotStartedError)):
+        is_new = isinstance(e, _NoTablesError) and bool(app._resources.store) and not needs_tables
+        if not (has_only_aggregates or is_new or isinstance(e, _NotStartedError)):
             raise
         return app, None
 
@@ -325,7 +340,7 @@ def check_database_exists(engine: Engine) -> None:
     path = engine.url.database
     is_plain_path = engine.dialect.name == "sqlite" and "uri" not in engine.url.query
     if is_plain_path and path and not Path(path).exists():
-        raise ConfigurationError(f"There is no database at {path}. Check the path.")
+        raise _NoTablesError(f"There is no database at {path}. Check the path.")
 
 
 def _read_app_name(engine: Engine) -> str:
@@ -343,9 +358,9 @@ def _read_app_name(engine: Engine) -> str:
     try:
         database.read_sync(lambda db: migrations.check_version(db.conn, is_writing=False))
     except IncompatibleStorageError as e:
-        if has_tables(TABLES) and not has_tables(migrations.CORE):
-            raise not_started from None
-        raise ConfigurationError(str(e)) from None
+        if has_tables(migrations.CORE):
+            raise ConfigurationError(str(e)) from None
+        raise (not_started if has_tables(TABLES) else _NoTablesError(str(e))) from None
     name = database.read_sync(lambda db: key_values.read(db.conn, key_values.APP_NAME))
     if name is None:
         raise not_started

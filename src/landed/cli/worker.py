@@ -389,7 +389,8 @@ async def _receive(
     runtime.auto_migrate &= auto_migrate
     runtime.load_secrets(ENVIRON, is_sending=False)
     try:
-        await runtime.run_off_loop(runtime.prepare)
+        async with app._resources.guard_startup():
+            await runtime.run_off_loop(runtime.prepare)
         await _serve(app.intake.open(is_grouping=is_grouping), address)
     finally:
         await app.close()

@@ -207,7 +207,8 @@ def is_unimported(module: str) -> bool:
         return False
     for name in inner:
         spec = spec and PathFinder.find_spec(name, list(spec.submodule_search_locations or ()))
-    return spec is not None
+    # A folder that is left with only __pycache__ is a namespace package, which has no origin.
+    return spec is not None and spec.origin is not None
 
 
 def _check_removal(conn: Connection, name: str, added: Collection[str]) -> str | None:

@@ -110,11 +110,15 @@ def is_alive(runtime: Runtime) -> bool:
 def is_ready(runtime: Runtime) -> bool:
     """Return whether the database responds, accepts writes and has the schema that this release needs.
 
-    Webhooks must not be waiting for a write that hangs. This blocks for at most two seconds. The reason
-    for a failure is logged.
+    Webhooks must not be waiting for a write that hangs, and the event log must not have rejected the
+    release. This blocks for at most two seconds, and two more while the log's names are first compared.
+    The reason for a failure is logged.
     """
     if runtime.progress.has_stalled_receipts():
         _LOG.warning("%s is not ready: webhooks are waiting for the database.", runtime.name)
+        return False
+    if problems := runtime.probe_release():
+        _LOG.warning("%s is not ready: %s", runtime.name, "\n".join(problems))
         return False
     try:
         _CHECK.run(runtime, timeout_s=READY_TIMEOUT_S)
