@@ -10,7 +10,6 @@ from enum import StrEnum
 from fnmatch import fnmatchcase
 from typing import Final, NamedTuple
 
-from landed._internal.config import HIDDEN
 from landed._internal.fingerprint import (
     JCS,
     Fingerprint,
@@ -236,7 +235,7 @@ def find_differences(first: bytes, second: bytes, excluded_paths: Paths) -> list
         if isinstance(left, dict) and isinstance(right, dict):
             for name in left.keys() | right.keys():
                 # Names are cut, so that the paths of a hostile payload stay small.
-                shown_name = HIDDEN if _VALUE_AS_NAME.search(name) else name[:_PATH_CHARS_MAX]
+                shown_name = "***" if _VALUE_AS_NAME.search(name) else name[:_PATH_CHARS_MAX]
                 member_path = f"{path}.{shown_name}"[:_PATH_CHARS_MAX]
                 if name in left and name in right:
                     compare(left[name], right[name], member_path)
