@@ -11,6 +11,7 @@ import os
 import shutil
 import socket
 import subprocess
+import tempfile
 import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -43,8 +44,13 @@ PGBOUNCER = shutil.which("pgbouncer") or shutil.which("pgbouncer", path="/usr/sb
 
 
 @contextmanager
-def pooler(place: LogDatabase, role: str, path: Path, database: str) -> Iterator[int]:
-    """pgbouncer on a free port, with two server connections for everybody."""
+def pooler(place: LogDatabase, role: str, link: Path, database: str) -> Iterator[int]:
+    """pgbouncer on a free port, with two server connections for everybody. ``link`` gets its configuration."""
+    # Not below pytest's folder, which each new run of pytest closes to other users.
+    folder = tempfile.TemporaryDirectory(prefix="pgbouncer-")
+    path = Path(folder.name)
+    (link / "pgbouncer.ini").unlink(missing_ok=True)
+    (link / "pgbouncer.ini").symlink_to(path / "pgbouncer.ini")
     with socket.create_server(("127.0.0.1", 0)) as found:
         port = found.getsockname()[1]
     (path / "users").write_text(f'"{role}" ""\n')
@@ -56,9 +62,6 @@ def pooler(place: LogDatabase, role: str, path: Path, database: str) -> Iterator
         f"unix_socket_dir =\nlogfile = {path / 'log'}\nignore_startup_parameters = extra_float_digits\n",
     )
     path.chmod(0o777)
-    for parent in path.parents:
-        if str(parent).startswith(("/tmp/", "/dev/shm/")):
-            parent.chmod(0o755)
     user = {"user": NOBODY, "group": NOBODY} if os.geteuid() == 0 else {}
     assert PGBOUNCER is not None
     process = subprocess.Popen([PGBOUNCER, "-q", str(path / "pgbouncer.ini")], **user)  # type: ignore[call-overload]
@@ -78,6 +81,7 @@ def pooler(place: LogDatabase, role: str, path: Path, database: str) -> Iterator
     finally:
         process.terminate()
         process.wait(60)
+        folder.cleanup()
 
 
 @pytest.mark.skipif(PGBOUNCER is None, reason="no pgbouncer here: apt-get install pgbouncer")
