@@ -26,6 +26,7 @@ from landed.aggregates.model import (
     decode_envelope,
 )
 from landed.log.client.base import Log, batches_of
+from landed.log.commands.decoding import run_decoding
 from landed.log.errors import (
     AggregateMissingError,
     TrimmedError,
@@ -257,8 +258,8 @@ class States(MemoryProjection[FoldedState]):
         folded, next_write, pending = start
         while True:
             count = min(len(pending), version - folded.version)
-            for event in pending[:count]:
-                folded = self._folder.fold(folded, event, key)
+            events = pending[:count]
+            folded = await run_decoding(events, partial(self._fold_all, folded, events, key))
             pending = pending[count:]
             if folded.version == version:
                 return _Replay(folded, next_write, pending)
@@ -271,6 +272,13 @@ class States(MemoryProjection[FoldedState]):
                     return _Replay(folded, next_write)
                 pending = [event for batch in page.batches for event in batch.events]
                 next_write = page.batches[-1].version + 1
+
+    def _fold_all(
+        self, folded: FoldedState, events: Sequence[Event], key: AggregateKey
+    ) -> FoldedState:
+        for event in events:
+            folded = self._folder.fold(folded, event, key)
+        return folded
 
     # --- Snapshots
 

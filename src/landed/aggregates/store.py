@@ -60,7 +60,9 @@ from landed.aggregates.values import Event
 from landed.app import Landed
 from landed.idempotency.keys import Key, bind_call, check_key, mark_decided
 from landed.idempotency.once import Caller
+from landed.log.commands.decoding import run_decoding
 from landed.log.ids import AggregateKey
+from landed.log.model import Batch
 from landed.resources import StoreHooks, engine_of
 from landed.worker.definitions.signatures import TaskOptions, calling_module
 from landed.worker.transaction.sessions import check_may_commit
@@ -396,9 +398,15 @@ class Store:
     async def _read_history(
         self, ref: Ref[Any, E], address: AggregateAddress, executor: CommandExecutor
     ) -> list[HistoryEntry[E]]:
+        batches = await executor.read_history(address.key)
+        events = (event for batch in batches for event in batch.events)
+        return await run_decoding(events, partial(self._decode_history, ref, address, batches))
+
+    def _decode_history(
+        self, ref: Ref[Any, E], address: AggregateAddress, batches: Sequence[Batch]
+    ) -> list[HistoryEntry[E]]:
         key = address.key
         aggregate = address.aggregate
-        batches = await executor.read_history(key)
         if any(batch.events[0].type_major == ERASING for batch in batches):
             raise build_erased_error()
         events: list[LoggedEvent] = []
@@ -549,7 +557,8 @@ class Store:
             check: Validates ``(user, name, event, state)``, after any upcasts. ``state`` is the
                 aggregate's state just before the event, and the event commits only in that state. It
                 returns ``None`` to accept the event, and raises ``Rejected`` to reject it. Any other
-                result or exception, here or in ``key``, is logged and defers the event. It may run
+                result or exception, here or in ``key``, is logged and defers the event. Only an outage
+                or an HTTP error with status 401, 429 or 503 fails the request instead. It may run
                 several times for an event, so it must have no side effects.
             caller: Overrides the application's ``caller``, for example to accept a device's token.
 

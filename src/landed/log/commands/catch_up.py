@@ -8,11 +8,13 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
+from functools import partial
 from typing import Any, Final, Generic, NamedTuple, TypeVar
 from uuid import UUID
 
 from landed._internal.errors import StorageError
 from landed.log.client.base import Log, LogInfo
+from landed.log.commands.decoding import run_decoding
 from landed.log.commands.models import FaultKind
 from landed.log.errors import (
     AggregateMissingError,
@@ -242,14 +244,17 @@ async def _fold_to_end(
             view, page = restart
         if not page.batches and page.next_version is None:
             return view
+        fold = partial(
+            fold_page,
+            view,
+            page.batches,
+            domain=reader.domain,
+            own_writes=reader.own_writes,
+            event_id=event_id,
+        )
+        events = (event for batch in page.batches for event in batch.events)
         try:
-            folded = fold_page(
-                view,
-                page.batches,
-                domain=reader.domain,
-                own_writes=reader.own_writes,
-                event_id=event_id,
-            )
+            folded = await run_decoding(events, fold)
         except UndecodableEventError as error:
             return CannotFold(FaultKind.UNDECODABLE, f"{view.key}: {error}")
         if isinstance(folded, VersionGap):

@@ -25,7 +25,8 @@ UNIDENTIFIED_LOG: Final = UUID(int=0)
 class Domain(Protocol[S]):
     """The rules that turn your events into states. The methods must not use I/O or the clock.
 
-    States must be treated as immutable, because stored results refer to earlier states.
+    States must be treated as immutable, because stored results refer to earlier states. A long replay
+    calls the methods on another thread.
     """
 
     def initial(self, key: AggregateKey, /) -> S:
