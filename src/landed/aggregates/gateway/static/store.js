@@ -1,7 +1,7 @@
 // @ts-check
 // One user's queue on one device, stored in IndexedDB. Each method is one transaction.
 //
-//   device     the device id, the next sequence, the URL that the queued events were saved for, and the mark of `clear`
+//   device     the device id, the next sequence, and the URL that the queued events were saved for, which `clear` deletes first
 //   queue      local events that are not confirmed yet, by name and sequence, several per row
 //   names      per name: the gateway's cursor, the highest sequence sent with it, and any verdict
 //   committed  the ids of the latest confirmed events, many per row
@@ -160,6 +160,7 @@ export class Store {
         const device = db.createObjectStore("device");
         device.put(crypto.randomUUID(), "id"); // created with the stores, so a queue always has an id
         device.put(1, "next");
+        device.put(this.#url, "url");
         device.put(Number(localStorage.getItem(this.#title) ?? 0), "lost"); // above 0 if the browser cleared IndexedDB
         db.createObjectStore("queue", { keyPath: ["name", "first", "count"] });
         db.createObjectStore("committed");
@@ -259,10 +260,10 @@ export class Store {
     this.#isSaving = false;
   }
 
-  /** @param {New[]} events @param {boolean} isRetry True if the events may already be stored. @returns {Promise<{seq: number, id: string}[]>} */
-  async #add(events, isRetry = false) {
+  /** @param {New[]} events @param {boolean} isRetry True if the events may already be stored. @param {boolean} hasLock True if no `clear` can be running. @returns {Promise<{seq: number, id: string}[]>} */
+  async #add(events, isRetry = false, hasLock = false) {
     const saved = await this.#run("strict", async ({ device, queue, committed }) => {
-      if (await done(device.get("cleared"))) return null;
+      if (!hasLock && !(await done(device.get("url")))) return null;
       await this.#checkUrl(device, queue);
       device.put(this.#url, "url");
       let next = await done(device.get("next"));
@@ -286,10 +287,8 @@ export class Store {
       }
       return events.map(({ id }) => ({ id, seq: /** @type {number} */ (known.get(id)?.seq) }));
     });
-    if (saved) return saved;
-    // Wait until `clear` has deleted the database. The mark remains only if its tab was closed first.
-    await navigator.locks.request(this.#title, () => this.#run("strict", async ({ device }) => void device.delete("cleared")));
-    return this.#add(events, isRetry);
+    // Wait until `clear` has deleted the database, or its tab was closed.
+    return saved ?? navigator.locks.request(this.#title, () => this.#add(events, isRetry, true));
   }
 
   /**
@@ -419,17 +418,20 @@ export class Store {
 
   /**
    * Deletes the database, including the device id, and the count in localStorage. This store cannot be used afterwards.
-   * A deletion cannot be part of a transaction. So the one that finds no pending event leaves a mark, at which every save waits.
+   * A deletion cannot be part of a transaction. So the one that finds no pending event deletes the URL, without which every save waits.
+   * It must store nothing, because the storage may be full.
    * @param {boolean} force @param {() => Promise<void>} close Closes the queue and this store.
    */
   clear(force, close) {
     return navigator.locks.request(this.#title, async () => {
       if (this.#isCleared) return; // a database with this name now belongs to a newer queue
-      await this.#run("readwrite", async ({ device, queue }) => {
-        const waiting = await countWaiting(queue);
-        if (waiting > 0 && !force) throw new Error(`${waiting} events were not sent yet. Pass { force: true } to delete them.`);
-        device.put(true, "cleared");
-      });
+      if (!force) {
+        await this.#run("readwrite", async ({ device, queue }) => {
+          const waiting = await countWaiting(queue);
+          if (waiting > 0) throw new Error(`${waiting} events were not sent yet. Pass { force: true } to delete them.`);
+          device.delete("url");
+        });
+      }
       this.#isCleared = true;
       localStorage.removeItem(this.#title);
       await close();
