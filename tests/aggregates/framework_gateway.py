@@ -20,6 +20,8 @@ from landed.log import DeviceQueue
 
 framework, folder = sys.argv[1:]
 threads = set()
+errors = []
+"""What the next calls of ``key`` or ``check`` raise."""
 
 
 class Redeemed(Event, name="redeemed"):
@@ -40,6 +42,8 @@ urlpatterns = []
 
 
 def observe(*_):
+    if errors:
+        raise errors.pop()
     with suppress(RuntimeError):
         raise AssertionError(f"It may block, but runs on {asyncio.get_running_loop()}.")
     threads.add(threading.current_thread())
@@ -57,6 +61,20 @@ def build_gateway(caller):
         check=observe,
         caller=caller,
     )
+
+
+def build_http_error(status):
+    if framework == "fastapi":
+        from fastapi import HTTPException
+
+        return HTTPException(status)
+    if framework == "flask":
+        from werkzeug.exceptions import default_exceptions
+
+        return default_exceptions[status]()
+    from rest_framework.exceptions import APIException
+
+    return type("Failure", (APIException,), {"status_code": status})()
 
 
 def serve_fastapi():
@@ -166,6 +184,15 @@ for kind, body, status in (
     ("application/json", forged + " " * 1_100_000, 413),
 ):
     assert http.post("events", content=body, headers={"content-type": kind}).status_code == status
+
+for status in 401, 429, 503, 404:
+    errors.append(build_http_error(status))
+    body = forged.replace("gift", "other")
+    response = http.post("events", content=body, headers={"content-type": "application/json"})
+    if status == 404:
+        assert response.json()["deferred"]["code"] == "event_not_applicable"
+    else:
+        assert response.status_code == (503 if (framework, status) == ("django", 429) else status)
 assert store.load_sync(cards["ann/gift"]).state == 3
 assert framework == "fastapi" or threads == {threading.main_thread()}, "only the request's thread"
 print("synced")

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import asyncio
 import json
+import sqlite3
+import threading
 import tracemalloc
 from collections.abc import Iterator, Mapping
-from contextlib import contextmanager, suppress
+from contextlib import closing, contextmanager, suppress
 from dataclasses import astuple
 from datetime import UTC, datetime, timedelta
 from enum import StrEnum
@@ -14,9 +16,12 @@ from types import SimpleNamespace
 from typing import Any, Literal
 from uuid import UUID, uuid4
 
+import django.db
 import flask
 import httpx
+import psycopg
 import pytest
+import sqlalchemy.exc
 from fastapi import FastAPI, HTTPException
 from starlette.testclient import TestClient
 
@@ -377,11 +382,34 @@ def as_async(function: Any) -> Any:
     return call
 
 
+class SdkError(Exception):
+    status_code = code = 401
+
+
+def wrap_error(wrapper: Exception, cause: Exception) -> Exception:
+    wrapper.__cause__ = cause
+    return wrapper
+
+
+def query_missing_table() -> Exception:
+    with closing(sqlite3.connect(":memory:")) as db, pytest.raises(sqlite3.Error) as raised:
+        db.execute("SELECT * FROM missing")
+    return raised.value
+
+
 @pytest.mark.parametrize("is_async", [False, True])
 @pytest.mark.parametrize("option", ["key", "check"])
 @pytest.mark.parametrize(
     "error",
-    [KeyError("PIN"), StopIteration("PIN"), HTTPException(404, "PIN"), Problem("x", "PIN")],
+    [
+        KeyError("PIN"),
+        StopIteration("PIN"),
+        HTTPException(404, "PIN"),
+        Problem("x", "PIN"),
+        SdkError("PIN"),
+        wrap_error(django.db.OperationalError("PIN"), query_missing_table()),
+        psycopg.errors.ProgramLimitExceeded("PIN"),
+    ],
     ids=lambda error: type(error).__name__,
 )
 def test_an_exception_defers_an_event(open_shop, error, option, is_async, caplog):
@@ -398,7 +426,32 @@ def test_an_exception_defers_an_event(open_shop, error, option, is_async, caplog
     assert "PIN" in caplog.text
 
 
-@pytest.mark.parametrize("options", [{"status": 401}, {"status": 503, "retryable": True}])
+@pytest.mark.parametrize(("option", "wrap"), [("key", lambda call: call), ("check", as_async)])
+@pytest.mark.parametrize(
+    "error",
+    [
+        sqlalchemy.exc.OperationalError("PIN", {}, Exception()),
+        sqlalchemy.exc.TimeoutError("PIN"),
+        wrap_error(django.db.OperationalError("PIN"), psycopg.errors.AdminShutdown()),
+        wrap_error(django.db.OperationalError("PIN"), psycopg.errors.DeadlockDetected()),
+        psycopg.errors.QueryCanceled("PIN"),
+        ConnectionRefusedError("PIN"),
+    ],
+    ids=lambda error: type(error).__name__,
+)
+def test_an_outage_gives_no_verdict(open_shop, error, option, wrap, caplog):
+    def fail(*_):
+        raise error
+
+    result = open_shop(**{option: wrap(fail)}).send(event())
+    assert (result["status"], result["code"]) == (503, "temporarily_unavailable")
+    assert "PIN" not in str(result)
+    assert "must be sent again" in caplog.text
+
+
+@pytest.mark.parametrize(
+    "options", [{"status": 401}, {"status": 429}, {"status": 503, "retryable": True}]
+)
 def test_a_problem_can_ask_for_a_login_or_a_retry(open_shop, options):
     def key(*_):
         raise Problem("later", **options)
@@ -501,12 +554,12 @@ def test_a_device_sends_each_event_of_a_backlog_once(shop, queue):
 @CHECKS
 @pytest.mark.parametrize("slow", ["upcast", "check", "evolve"])
 def test_slow_code_shortens_the_prefix(open_shop, clock, slow, wrap):
-    """Each call takes 30 ms, so a step ends after two. The verdict behind them must wait too."""
+    """Each call takes over half of its step, which so ends after two. The verdict must wait too."""
     calls = []
 
     def spend_time(place: str, result: Any = None) -> Any:
         calls.append(place)
-        clock.now_s += 0.03 * (place == slow)
+        clock.now_s += (0.15 if slow == "check" else 0.03) * (place == slow)
         return result
 
     class Paid(Event, name="paid", upcasts=[lambda old: spend_time("upcast", old)]):
@@ -522,7 +575,52 @@ def test_slow_code_shortens_the_prefix(open_shop, clock, slow, wrap):
     is_slow = slow != "check" or check is not None
     expected = (2, None) if is_slow else (9, "invalid_event")
     assert (len(result["committed"]), verdict(result)) == expected
-    assert calls.count(slow) <= 4
+    assert calls.count(slow) <= (11 if slow == "evolve" and check else 4)
+
+
+def test_a_device_adapts_its_requests_to_the_commits(open_shop, queue, clock):
+    """The checks of the first 100 events are slow, so that a request commits five."""
+
+    def check(_user, _name, event, _state):
+        clock.now_s += 0.06 * (event.cents < 100)
+
+    queue.save(lambda tx: [tx.add("a", Redeemed(cents)) for cents in range(650)])
+    requests = []
+    assert queue.sync(open_shop(check=check).connect(requests.append)).landed == 650
+    sizes = [len(json.loads(request.content)["events"]) for request in requests]
+    assert sizes == [200, *[10] * 20, 20, 40, 80, 160, 200, 40]
+
+
+@pytest.mark.parametrize("size", [10, 40_000])
+@pytest.mark.parametrize("read", ["load", "load at", "history"])
+def test_only_a_large_replay_leaves_the_event_loop(open_shop, tmp_path, read, size):
+    """The upcast runs whenever a stored event is decoded."""
+    threads = set()
+
+    def observe(old: dict[str, Any]) -> dict[str, Any]:
+        threads.add(threading.current_thread().name.startswith("landed-decode"))
+        return old
+
+    class Noted(Event, name="redeemed", upcasts=[observe]):
+        cents: int
+        note: str
+        by: None = None
+
+    def evolve(cents: int, _event) -> int:
+        return cents + 1
+
+    evolve.__annotations__["_event"] = Noted
+    url = f"sqlite:///{tmp_path}/log.db"
+    older = open_shop(url=url)
+    older.send(*(event(data={"cents": 1, "note": "x" * size}) for _ in range(3)))
+    older.landed.close_sync()
+    shop = open_shop(url=url, evolve=evolve, events=[Noted])
+    if read == "history":
+        assert len(shop.history()) == 3
+    else:
+        ref = shop.cards["a"] if read == "load" else shop.cards["a"].at(2)
+        assert shop.store.load_sync(ref).state == (3 if read == "load" else 2)
+    assert threads == {size > 10}
 
 
 @CHECKS

@@ -5,14 +5,13 @@ from __future__ import annotations
 import logging
 import time
 from collections.abc import Callable, Collection, Iterator, Sequence
-from contextlib import contextmanager
 from typing import Any, Final, NamedTuple, TypeVar
 from uuid import UUID
 
 import msgspec
 
 from landed._internal.config import log_exception
-from landed._internal.errors import Problem, Rejected, is_final
+from landed._internal.errors import Rejected, is_final
 from landed._internal.fingerprint import NotExactError, parse_json
 from landed.aggregates.events import SAVED_MS_MAX
 from landed.aggregates.model import Aggregate, AggregateAddress, Envelope
@@ -30,7 +29,9 @@ from landed.log.offline.protocol import (
 T = TypeVar("T")
 
 STEP_S: Final = 0.05
-"""The time after which one step of a request, such as the checks, begins no further event."""
+"""The time after which one step of a request, such as the upcasts, begins no further event."""
+CHECK_STEPS: Final = 5
+"""The number of steps that the checks may take. They often wait for a query, and hold no lock."""
 _DETAIL_CHARS_MAX: Final = 500
 _LOG: Final = logging.getLogger("landed")
 
@@ -46,9 +47,9 @@ class Admitted(NamedTuple):
     """The bytes that a command would store for it."""
 
 
-def take_prefix(events: Sequence[T]) -> Iterator[T]:
+def take_prefix(events: Sequence[T], steps: int = 1) -> Iterator[T]:
     """Yield the first event, and further ones while the loop over them has time left."""
-    ends_s = time.monotonic() + STEP_S
+    ends_s = time.monotonic() + steps * STEP_S
     for event in events[:COMMIT_EVENTS_MAX]:
         yield event
         if time.monotonic() >= ends_s:
@@ -195,22 +196,6 @@ def defer_for_fault(error: Exception, detail: str) -> Rejected:
     """
     log_exception(_LOG, error, "Deferred a queued event. %s", detail)
     return Rejected(NOT_APPLICABLE, detail)
-
-
-@contextmanager
-def deferring_faults(option: str) -> Iterator[None]:
-    """Defer the event if the application's ``key`` or ``check`` fails in the block.
-
-    A ``Rejected`` passes, and so does a ``Problem`` that asks for a retry or a login.
-    """
-    try:
-        yield
-    except Exception as error:
-        if isinstance(error, Problem) and (
-            isinstance(error, Rejected) or error.retryable or error.status == 401
-        ):
-            raise
-        raise defer_for_fault(error, f"The server's {option} function has failed.") from error
 
 
 def to_verdict(id: UUID, rejection: Rejected) -> Verdict:

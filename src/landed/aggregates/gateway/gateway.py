@@ -26,12 +26,13 @@ from landed._internal.errors import (
 )
 from landed.aggregates.commands import CommandExecutor, build_unavailable_error
 from landed.aggregates.gateway.admission import (
+    CHECK_STEPS,
     Admitted,
     admit,
-    deferring_faults,
     take_prefix,
     to_verdict,
 )
+from landed.aggregates.gateway.faults import deferring_faults
 from landed.aggregates.gateway.journal import (
     Journal,
     Plan,
@@ -202,7 +203,7 @@ class Gateway:
             try:
                 return await self._run_on_log(partial(journal.append, plan=plan))
             except StaleCheckError:
-                admitted = admitted.shorten()
+                admitted = admitted.cut(len(plan.shorten().events))
         raise build_unavailable_error("The aggregate is being modified concurrently.")
 
     async def _run_on_log(self, work: Work[T]) -> T:
@@ -236,9 +237,8 @@ class Gateway:
         return UploadDestination(ref, address)
 
     def _call_key(self, caller: Any, name: str) -> Any:
-        with deferring_faults(
-            "key"
-        ):  # on its own thread, because a future cannot carry StopIteration
+        # On its own thread, because a future cannot carry StopIteration.
+        with deferring_faults("key"):
             return self._key(caller, name)
 
     def _admit(self, upload: Upload, destination: UploadDestination) -> Plan:
@@ -279,7 +279,7 @@ class Gateway:
         async def check_prefix() -> Plan:
             state = current
             count = 0
-            for admitted in take_prefix(events):
+            for admitted in take_prefix(events, CHECK_STEPS):
                 try:
                     destination.ref._check(state.version)
                     with deferring_faults("check"):

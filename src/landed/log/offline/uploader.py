@@ -90,7 +90,7 @@ class Uploader:
         self._failures = 0
         self._retry_after_s = 0.0
         self._sizes: dict[int, int] = {}
-        """The number of events per request, for the names whose requests have failed."""
+        """The number of events per request, which adapts to the last response for each name."""
         self._deferred: set[int] = set()
         """The names whose events were deferred since the last pause."""
         self.landed = 0
@@ -168,7 +168,10 @@ class Uploader:
             if result.code in _UNREADABLE_CODES:
                 result = await self._request_verdict(run, cursor, result)
         else:
-            self._sizes[aggregate] = min(events_max, size * 2)
+            # After a short prefix, most of a large request would be sent in vain again.
+            if len(result.committed) < len(run.entries):
+                size = len(result.committed)
+            self._sizes[aggregate] = min(events_max, max(1, size * 2))
         if isinstance(result, _Failure):
             self.last_error = result.reason
             self._retry_after_s = max(self._retry_after_s, result.retry_after_s)

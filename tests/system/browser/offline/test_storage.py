@@ -5,6 +5,8 @@ from __future__ import annotations
 import random
 import string
 
+import pytest
+
 from tests.system.browser.offline.devices import only_chromium, until
 
 CLEAR = {"storageTypes": "indexeddb"}
@@ -215,7 +217,7 @@ def test_a_cleared_queue_stores_nothing_when_a_response_or_a_status_arrives_late
 
 OPEN_OFFLINE = """async () => {
   const { openQueue } = await import("/landed/offline/queue.js");
-  window.openOffline = () => openQueue({ user: "ann", fetch: () => Promise.reject(new Error("offline")) });
+  window.openOffline = (user = "ann") => openQueue({ user, fetch: () => Promise.reject(new Error("offline")) });
 }"""
 
 
@@ -292,3 +294,53 @@ def test_a_queue_works_after_its_page_ended_during_clear(device, name):
     page.evaluate(OPEN_OFFLINE)
     saved = page.evaluate("async (name) => (await openOffline()).save(name, 'added', {})", name)
     assert saved["seq"] == 1
+
+
+@only_chromium
+@pytest.mark.parametrize("force", [True, False])
+def test_clear_works_with_full_storage(shop, device, name, force):
+    """Another user's queue fills the storage. Without ``force``, the cleared queue is empty."""
+    ann = device()
+    page = ann.blank()
+    session = ann.context.new_cdp_session(page)
+    session.send("Storage.overrideQuotaForOrigin", {"origin": shop.url, "quotaSize": 300_000})
+    page.evaluate(OPEN_OFFLINE)
+    left = page.evaluate(
+        """async ([name, force]) => {
+          const [queue, other] = [await openOffline(), await openOffline("bob")];
+          if (force) await queue.save(name, "added", {});
+          for (const length of [1_000, 100, 10, 1]) {
+            const noise = () => Array.from({ length }, () => crypto.randomUUID());
+            while (await other.save(name, "added", { noise: noise() }).catch(() => null));
+          }
+          await queue.clear({ force });
+          return (await indexedDB.databases()).map(({ name }) => name);
+        }""",
+        [name, force],
+    )
+    session.send("Storage.overrideQuotaForOrigin", {"origin": shop.url})
+    assert left == ['landed ["","bob",null]']
+
+
+def test_a_page_adapts_its_requests_to_the_commits(device, name):
+    """The gateway commits five of the first 100 events at a time, and then all that it gets."""
+    page = device().blank()
+    sizes = page.evaluate(
+        """async (name) => {
+          const { openQueue } = await import("/landed/offline/queue.js");
+          const sizes = [];
+          const sent = Promise.withResolvers();
+          const fetch = async (_, { body }) => {
+            const { device, events } = JSON.parse(body);
+            sizes.push(events.length);
+            const taken = events[0].data.n < 100 ? events.slice(0, 5) : events;
+            if (taken.at(-1).data.n === 649) sent.resolve(sizes);
+            return Response.json({ device, cursor: String(sizes.length), committed: taken.map(({ id }) => id) });
+          };
+          const queue = await openQueue({ user: "ann", fetch });
+          await queue.saveAll(Array.from({ length: 650 }, (_, n) => ({ name, type: "added", data: { n } })));
+          return sent.promise;
+        }""",
+        name,
+    )
+    assert sizes == [200, *[10] * 20, 20, 40, 80, 160, 200, 40]

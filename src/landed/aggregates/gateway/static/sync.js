@@ -32,7 +32,7 @@ export class Sync {
   #sendAgain = new WakeUp();
   /** Names that are in backoff, because their request failed or their event was deferred. @type {Map<string, {failures: number, untilMs: number}>} */
   #inBackoff = new Map();
-  /** The number of events per request, for names whose requests have failed. @type {Map<string, number>} */
+  /** The number of events per request, for names whose requests have failed or were committed only in part. @type {Map<string, number>} */
   #sizes = new Map();
   /** Names whose rejection the gateway has given or confirmed to this page. @type {Set<string>} */
   #checked = new Set();
@@ -96,6 +96,9 @@ export class Sync {
         this.#sizes.set(name, Math.ceil(events.length / 2));
         if (UNREADABLE_STATUSES.includes(response.status) && events.length > 1) continue;
         if (UNREADABLE_CODES.has(response.code)) response = await this.#requestVerdict(run, response);
+      } else if ("committed" in response && response.committed.length < events.length) {
+        // The gateway ran out of time, or gave a verdict. Most of a large request would be sent in vain again.
+        this.#sizes.set(name, Math.min(RUN_EVENTS, 2 * response.committed.length || 1));
       } else if (this.#sizes.has(name)) {
         this.#sizes.set(name, Math.min(RUN_EVENTS, 2 * sizeOf(name)));
       }
