@@ -1,10 +1,12 @@
 """A refusal that follows an unknown outcome, with and without ``checks_key_first``."""
 
+import io
 import itertools
 from pathlib import Path
 
 import httpx
 import pytest
+import requests
 import stripe
 from sqlalchemy import update
 from sqlalchemy.orm import Session
@@ -170,6 +172,25 @@ async def test_a_changed_request_needs_a_recognized_body(app_db, part):
         for order in ("same", "changed", "recognized"):
             await attempt_twice(shop, effect, order)
     assert outcomes(shop) == {"same": False, "recognized": False}
+
+
+@on_sqlite
+@pytest.mark.parametrize(("create", "expected"), [(bytes, {"7": False}), (io.BytesIO, {})])
+async def test_a_stream_is_not_known_to_be_repeated_unchanged(app_db, create, expected):
+    shop = Shop(app_db, **DECLARED)
+    script(shop, 504, 422)
+    session = shop.api.record(requests.Session())
+
+    def write(api, order: int):
+        body = create(b"an invoice")
+        session.post(shop.api.url, data=body)
+        return session.post(shop.api.url, data=body)
+
+    effect = add_effect(shop, write, fail_on=422, via=session)
+    async with shop:
+        shop.enqueue(effect, 7)
+        await shop.work()
+    assert (len(shop.requested), outcomes(shop)) == (2, expected)
 
 
 @on_sqlite

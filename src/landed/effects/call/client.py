@@ -174,7 +174,7 @@ class RequestRecorder:
 
     @property
     def is_same_write(self) -> bool:
-        """Whether the write is known to equal those of the earlier attempts whose outcome is unknown."""
+        """Whether the write is known to equal the earlier ones whose outcome is unknown."""
         return self._endpoint is not None and self._endpoint.is_same_write()
 
     @property
@@ -676,7 +676,7 @@ def conclude_attempt(
             checks_key_first=recorder.api.checks_key_first,
             follows_key_check=refusal is not None
             and recorder.api.follows_key_check(refusal, recorder.key),
-            is_same_write=recorder.is_same_write,
+            is_same_write=refusal is not None and recorder.is_same_write,
             is_declared=is_declared,
             sends=sends,
             blocked=recorder.blocked,

@@ -70,8 +70,13 @@ class EndpointGuard:
         return self._digest(digest_parts(self._digest_of(*self._write), url.query, body))
 
     def is_same_write(self) -> bool:
-        """Return whether the recorded write is known to equal those of the earlier unknown attempts."""
-        return self._earlier_write is not None and self._earlier_write == self.digest_write()
+        """Return whether the recorded write is known to equal the earlier ones whose outcome is unknown.
+
+        Within one attempt, the recorder sends only equal writes, but it cannot compare streams.
+        """
+        digest = self.digest_write()
+        is_first_attempt = self._effect.first_unknown_attempt is None
+        return digest is not None and (is_first_attempt or digest == self._earlier_write)
 
     def describe(self) -> str | None:
         """Return the recorded write for an operator, such as ``POST /v1/charges/***/capture``.
