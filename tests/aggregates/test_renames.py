@@ -232,6 +232,18 @@ def test_a_rename_in_two_releases_is_rejected(file_log):
         release.load()
 
 
+def test_a_rename_is_found_in_a_package_without_init(file_log, tmp_path, monkeypatch):
+    """Its event has a new name too, so only the module shows it."""
+    monkeypatch.setitem(sys.modules, "site_app", SimpleNamespace(__path__=[str(tmp_path)]))
+    with Code("site_app.cards", {1: "card"}).run(file_log) as release:
+        use(release, "card")
+    with (
+        Code("site_app.gift_cards", {2: "gift_card"}).run(file_log) as release,
+        pytest.raises(ConfigurationError, match="aggregate card"),
+    ):
+        release.load()
+
+
 def test_a_folder_without_code_is_no_module(file_log, tmp_path, monkeypatch):
     (tmp_path / "cards" / "__pycache__").mkdir(parents=True)
     monkeypatch.syspath_prepend(tmp_path)

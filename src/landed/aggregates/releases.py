@@ -90,9 +90,10 @@ def _is_visible(module: str) -> bool:
     """Return whether this process has all names that a recorded module still declares."""
     if module.startswith("script "):  # an interactive session has no name
         return module == _identify("__main__") != "script "
-    # Several code bases may share a namespace package, which has no file.
+    # Several code bases may share a namespace package, which has no file. Each has its own subpackages.
     package = sys.modules.get(module.partition(".")[0])
     is_ours = getattr(package, "__file__", None) is not None
+    is_ours = is_ours or module.rpartition(".")[0] in sys.modules
     return module in sys.modules or (is_ours and not is_unimported(module))
 
 
@@ -315,8 +316,7 @@ class ReleaseCheck:
         else:
             problems = await self._check_new_application(log, record)
         self._problems = problems
-        if not problems:
-            self._passed = declarations
+        self._passed = {} if problems else declarations
         return problems
 
     async def _check_names(self, log: Log, record: _Record) -> list[str]:
