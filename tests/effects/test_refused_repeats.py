@@ -179,7 +179,7 @@ async def test_a_changed_request_needs_a_recognized_body(app_db, part):
 async def test_a_stream_is_not_known_to_be_repeated_unchanged(app_db, create, expected):
     shop = Shop(app_db, **DECLARED)
     script(shop, 504, 422)
-    session = shop.api.record(requests.Session())
+    session = shop.api.record(requests.Session(), strict=True)
 
     def write(api, order: int):
         body = create(b"an invoice")
