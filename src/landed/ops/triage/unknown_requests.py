@@ -22,7 +22,6 @@ from landed.db.database import Database
 from landed.db.tables import incidents
 from landed.idempotency.records import is_unresolved
 from landed.idempotency.tables import TABLES, keys
-from landed.ops import audit
 from landed.worker.store.incidents import (
     IS_OPEN,
     NewIncident,
@@ -31,7 +30,7 @@ from landed.worker.store.incidents import (
 )
 
 KIND: Final = "unknown_request"
-REQUEST: Final = audit.REQUEST
+REQUEST: Final = "request"
 """The kind of the subject, whose id is the ``request_id`` in the client's error."""
 _NAME: Final = re.compile(rf"(?:{REQUEST}/(?=.{{12}}$)|(?:{REQUEST}/)?(?=.{{64}}$))([0-9a-f]+)")
 _COLUMNS: Final = [column for column in keys.columns if column is not keys.c.outcome]
