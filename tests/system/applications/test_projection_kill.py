@@ -36,7 +36,8 @@ async def replay(url: str) -> list[tuple[str, int, int]]:
         while (page := await log.feed(FeedRead(after))).next_after > after:
             after = page.next_after
             for entry in page.entries:
-                if b'"issued"' in (value := entry.batch.events[0].value):
+                value = entry.batch.events[0].value
+                if b'"issued"' in value and b'"cents"' in value:  # the record of names has no cents
                     stored = json.loads(value)
                     found.append((stored["id"], entry.version, stored["data"]["cents"]))
     return found
