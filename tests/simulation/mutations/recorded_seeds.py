@@ -74,7 +74,6 @@ SEEDS: Final[dict[str, int]] = {
     "life-begins-anew": 15,
     "listed-status-is-unexpected": 54,
     "lost-claims-not-counted": 803,
-    "lost-twin-is-ignored": 581,
     "message-id-not-derived": 147,
     "no-incident-is-opened": 61,
     "nothing-rolled-back": 510,

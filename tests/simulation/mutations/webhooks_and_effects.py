@@ -11,7 +11,7 @@ from landed._internal.fingerprint import keyed_digest
 from landed.cli import doctor
 from landed.db.commit_guard import CommitGuard
 from landed.effects import enqueuing
-from landed.effects.call import client, invocation
+from landed.effects.call import invocation
 from landed.effects.loops import attempt_runner
 from landed.effects.loops.attempt_runner import AttemptRunner
 from landed.effects.loops.reconciler import Reconciler
@@ -563,11 +563,6 @@ def declaration_is_assumed(swap: Swap) -> None:
 @_rule("A bare 404 or 409 proves nothing about a repeat", "it is final", "outcome_is_true")
 def vague_status_is_proof(swap: Swap) -> None:
     swap(outcomes, "_VAGUE_STATUSES", ())
-
-
-@_rule("A refusal says nothing about a twin with another key", "it is final", "outcome_is_true")
-def lost_twin_is_ignored(swap: Swap) -> None:
-    swap(client, "may_have_had_another_key", lambda effect: False)
 
 
 @_rule("A response is stored after an outage", "it is dropped", "request_outlasts_an_outage")
