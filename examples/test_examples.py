@@ -13,8 +13,9 @@ from starlette.testclient import TestClient
 
 
 @pytest.fixture(autouse=True)
-def _folder(tmp_path, monkeypatch):
-    monkeypatch.chdir(tmp_path)
+def _folder(tmp_path_factory, monkeypatch):
+    # An example stays imported, with its database in this folder, so the folder must outlast the test.
+    monkeypatch.chdir(tmp_path_factory.mktemp("example"))
 
 
 @pytest.mark.parametrize("example", ["route_run", "route_once"])

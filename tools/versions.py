@@ -169,7 +169,7 @@ def run_tests(name: str, arguments: list[str]) -> bool:
         "(not long and not slow) or all_versions",
     ]
     command += ["-p", "no:cacheprovider", *(f"-W{text}" for text in THIRD_PARTY_WARNINGS)]
-    # Concurrent runs of pytest would delete each other's temporary directories.
+    # The temporary folders are in memory, so not even those of failed tests are kept.
     memory = "/dev/shm" if Path("/dev/shm").is_dir() else None
     has_paths = any((ROOT / text.partition("::")[0]).exists() for text in arguments)
     report = HOME / name / "pytest.log"
