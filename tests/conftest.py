@@ -117,16 +117,27 @@ An expensive test in another folder is marked ``slow`` in its file.
 """
 SLOW_ON_POSTGRES = (
     "tests/aggregates/test_projections.py",
+    "tests/aggregates/test_renames.py",
     "tests/dashboard/test_activity.py",
     "tests/effects/generated/",
+    "tests/effects/test_outcome_escalation.py",
+    "tests/effects/test_reconciler.py",
+    "tests/effects/test_refused_repeats.py",
+    "tests/inbox/test_broker.py",
     "tests/inbox/test_default_order.py",
+    "tests/inbox/test_handlers.py",
     "tests/inbox/test_sources.py",
+    "tests/ops/test_interrupted_replays.py",
     "tests/ops/test_replays.py",
+    "tests/ops/test_unseen_members.py",
+    "tests/outbox/test_publisher.py",
     "tests/simulation/test_model.py",
     "tests/system/end_to_end/",
     "tests/worker/test_batches.py",
+    "tests/worker/test_debounce_and_later_many.py",
     "tests/worker/test_job_identity.py",
     "tests/worker/test_long_tasks.py",
+    "tests/worker/test_shutdown.py",
 )
 """``make test`` runs these on SQLite only, and ``make test-slow`` on PostgreSQL."""
 
