@@ -215,6 +215,25 @@ def test_a_cleared_queue_stores_nothing_when_a_response_or_a_status_arrives_late
     assert stored == {"databases": [], "keys": []}
 
 
+def test_a_watcher_is_not_called_after_the_queue_was_cleared(device):
+    """Guards against a status that was read before a logout and arrives after it."""
+    script = """async () => {
+      const { openQueue } = await import("/landed/offline/queue.js");
+      const queue = await openQueue({ user: "ann" });
+      const reading = Promise.withResolvers();
+      const cleared = Promise.withResolvers();
+      navigator.storage.persisted = () => (reading.resolve(), cleared.promise); // the last step of a status
+      let calls = 0;
+      queue.watch(() => calls++);
+      await reading.promise;
+      await queue.clear();
+      cleared.resolve(true);
+      await new Promise((resolve) => setTimeout(resolve)); // after all pending microtasks
+      return calls;
+    }"""
+    assert device().blank().evaluate(script) == 0
+
+
 OPEN_OFFLINE = """async () => {
   const { openQueue } = await import("/landed/offline/queue.js");
   window.openOffline = (user = "ann") => openQueue({ user, fetch: () => Promise.reject(new Error("offline")) });

@@ -111,6 +111,7 @@ class Queue {
   #showStatus = coalesce(async () => {
     if (this.#closed.signal.aborted) return;
     const status = await this.status();
+    if (this.#closed.signal.aborted) return; // a watcher would read from a queue that may have been cleared
     for (const show of this.#watchers) show(status);
     await new Promise((resolve) => setTimeout(resolve, STATUS_MS));
   });
