@@ -88,7 +88,8 @@ class EndpointGuard:
             return None
         request, base_url = self._write
         if not base_url:
-            return f"{request.method} {request.url.host}"
+            # The longest name in DNS. A host may come from a stranger, and masking it is not linear.
+            return f"{request.method} {request.url.host[:253]}"
         parts = _relative_path(request, base_url).split("/")
         path = "/".join(part if _WORD.fullmatch(part) else HIDDEN for part in parts)
         return f"{request.method} {path[:200] or '/'}"
