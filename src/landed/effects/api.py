@@ -63,10 +63,10 @@ class Api:
             change between attempts, such as stock or a balance, and repeats its first response. While
             the key is remembered, an expected refusal of a retry is then final, although an earlier
             outcome was unknown. A 401, 403, 404, 407, 409, 425 or 429 counts only if the function
-            recognizes its body, with ``Rejected`` or a function in ``fail_on``. So does any status unless
-            Landed has recorded that the request is unchanged. It applies only to a write that Landed records, and requires
-            ``idempotency_ttl``. The running release's value also applies to effects that are already
-            enqueued. If it is wrong, ``done`` can receive ``False`` for a write that was executed.
+            recognizes its body, with ``Rejected`` or a function in ``fail_on``. Every other status needs
+            that too, unless Landed has recorded that the request is unchanged. The declaration requires
+            ``idempotency_ttl``, and applies only to a write that Landed records. It also applies to effects
+            that are already enqueued. If it is wrong, ``done`` can receive ``False`` for an executed write.
         read_only: Paths or glob patterns where a POST changes nothing, such as ``"/oauth/token"``.
             For boto3, names of operations, such as ``"GetQueueUrl"``.
         rate_limit: Attempts and lookups per second across all workers, more than 0. Up to one
