@@ -33,14 +33,14 @@ def provider():
 
     class Handler(socketserver.StreamRequestHandler):
         def handle(self):
-            path = self.rfile.readline().split()[1].decode()
+            method, path, _ = self.rfile.readline().decode().split()
             length = 0
             while line := self.rfile.readline().strip().lower():
                 length = int(line[15:]) if line.startswith(b"content-length:") else length
             self.rfile.read(length)
             _, status, number = path.split("/")
             header = HEADERS[received.total() if number == "next" else int(number)]
-            received[path] += 1
+            received[path] += method == "POST"
             head = b"HTTP/1.1 %b X\r\n%b\r\nConnection: close" % (status.encode(), header)
             self.wfile.write(head + b"\r\nContent-Length: 2\r\n\r\n{}")
 
@@ -71,12 +71,14 @@ async def test_an_effect_has_the_outcome_of_its_status(app_db, provider, client)
 
     def write(api, path: str):
         if client == "sync":
+            api.get(path)  # its cookie would go with the write
             api.post(path)
         else:
             sdk = via if client == "requests" else httpx.Client(transport=via)
             sdk.post(url + path)
 
     async def write_async(api, path: str):
+        await api.get(path)
         await api.post(path)
 
     function = write_async if client in ("async", "aiohttp") else write

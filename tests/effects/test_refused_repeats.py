@@ -156,7 +156,7 @@ async def test_no_bare_vague_status_is_final(app_db):
 
 
 @pytest.mark.parametrize("part", ["json", "params"])
-async def test_a_changed_request_needs_a_recognized_body(app_db, part):
+async def test_the_refusal_of_a_changed_request_is_not_final(app_db, part):
     """The provider may refuse it because it has executed the first one, as the IETF's draft says."""
     shop = Shop(app_db, **DECLARED)
     script(shop, None, 422)
@@ -171,7 +171,7 @@ async def test_a_changed_request_needs_a_recognized_body(app_db, part):
     async with shop:
         for order in ("same", "changed", "recognized"):
             await attempt_twice(shop, effect, order)
-    assert outcomes(shop) == {"same": False, "recognized": False}
+    assert outcomes(shop) == {"same": False}
 
 
 @on_sqlite
@@ -194,17 +194,22 @@ async def test_a_stream_is_not_known_to_be_repeated_unchanged(app_db, create, ex
 
 
 @on_sqlite
-async def test_a_bare_status_needs_a_record_of_the_first_request(app_db):
+@pytest.mark.parametrize(("react", "expected"), [(return_it, {}), (raise_rejected, {"7": False})])
+async def test_a_bare_status_needs_a_record_of_the_first_request(app_db, react, expected):
     """An attempt has none if it was interrupted, or made by 0.1.0."""
     shop = Shop(app_db, **DECLARED)
     script(shop, None, 422)
-    effect = shop.effect(fail_on=422, has_done=True)
+
+    def write(api, order: int):
+        return react(api.post("/"), api)
+
+    effect = add_effect(shop, write, fail_on=422)
     async with shop:
         shop.enqueue(effect, 7)
         await shop.work()
         app_db.transact(lambda conn: conn.execute(update(attempts).values(response_digest=None)))
         await shop.retry()
-    assert ([one["kind"] for one in app_db.incidents()], shop.results) == (["rejected_repeat"], [])
+    assert (len(shop.requested), outcomes(shop)) == (2, expected)
 
 
 @on_sqlite

@@ -64,7 +64,8 @@ class Api:
             the key is remembered, an expected refusal of a retry is then final, although an earlier
             outcome was unknown. A 401, 403, 404, 407, 409, 425 or 429 counts only if the function
             recognizes its body, with ``Rejected`` or a function in ``fail_on``. Every other status needs
-            that too, unless Landed has recorded that the request is unchanged. The declaration requires
+            that too if Landed could not record the earlier request, as after a crash. The declaration does
+            not cover a retry whose body or query has changed. It requires
             ``idempotency_ttl``, and applies only to a write that Landed records. It also applies to effects
             that are already enqueued. If it is wrong, ``done`` can receive ``False`` for an executed write.
         read_only: Paths or glob patterns where a POST changes nothing, such as ``"/oauth/token"``.

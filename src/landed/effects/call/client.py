@@ -11,6 +11,7 @@ import threading
 from collections.abc import Callable, Coroutine, Iterator, Mapping, MutableMapping
 from contextlib import contextmanager
 from dataclasses import dataclass
+from http.cookiejar import Cookie, CookieJar, DefaultCookiePolicy
 from typing import TYPE_CHECKING, Any, Final
 from uuid import UUID
 
@@ -173,9 +174,9 @@ class RequestRecorder:
         return self.contract.ambiguity != "duplicates_tolerated"
 
     @property
-    def is_same_write(self) -> bool:
-        """Whether the write is known to equal the earlier ones whose outcome is unknown."""
-        return self._endpoint is not None and self._endpoint.is_same_write()
+    def is_same_write(self) -> bool | None:
+        """Whether the write equals the earlier ones whose outcome is unknown, if that is known."""
+        return None if self._endpoint is None else self._endpoint.is_same_write()
 
     @property
     def has_entered_host(self) -> bool:
@@ -522,6 +523,14 @@ class _RecordingTransport(BufferingTransport):
         return response
 
 
+class _SendableCookies(DefaultCookiePolicy):
+    """A policy that ignores a cookie which httpx cannot send, because the next request would raise."""
+
+    def set_ok(self, cookie: Cookie, request: Any) -> bool:
+        text = f"{cookie.name}={cookie.value}"
+        return text.isascii() and text.isprintable() and super().set_ok(cookie, request)
+
+
 def _client_options(recorder: RequestRecorder) -> dict[str, Any]:
     timeout_s = max(recorder.deadline.left_s, 0.001)
     transport = _RecordingTransport(recorder)
@@ -530,6 +539,7 @@ def _client_options(recorder: RequestRecorder) -> dict[str, Any]:
         "headers": {"accept-encoding": ACCEPT_ENCODING, **transport.headers},
         # The connect timeout proves that nothing was sent, so it must fire before the attempt's.
         "timeout": httpx.Timeout(timeout_s, connect=timeout_s / 3),
+        "cookies": CookieJar(_SendableCookies()),
         "trust_env": False,
         "transport": transport,
     }
@@ -676,7 +686,7 @@ def conclude_attempt(
             checks_key_first=recorder.api.checks_key_first,
             follows_key_check=refusal is not None
             and recorder.api.follows_key_check(refusal, recorder.key),
-            is_same_write=refusal is not None and recorder.is_same_write,
+            is_same_write=None if refusal is None else recorder.is_same_write,
             is_declared=is_declared,
             sends=sends,
             blocked=recorder.blocked,

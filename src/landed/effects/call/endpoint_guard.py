@@ -27,7 +27,7 @@ class EndpointGuard:
         effect: The effect's row from when the attempt began.
         contract: Its contract. Nothing is checked unless the key is what makes a retry safe.
         digest: A keyed hash function. A path can contain personal data or a secret.
-        earlier_write: The result of ``digest_write`` in every earlier attempt whose outcome is unknown.
+        earlier_writes: The results of ``digest_write`` in the earlier attempts whose outcome is unknown.
     """
 
     def __init__(
@@ -35,9 +35,9 @@ class EndpointGuard:
         effect: EffectView,
         contract: Contract,
         digest: Callable[[bytes], bytes],
-        earlier_write: bytes | None,
+        earlier_writes: frozenset[bytes | None],
     ) -> None:
-        self._earlier_write = earlier_write
+        self._earlier_writes = earlier_writes
         self._effect = effect
         self._digest = digest
         self._is_enabled = (
@@ -69,14 +69,18 @@ class EndpointGuard:
         _, url, body = identify_write(request)
         return self._digest(digest_parts(self._digest_of(*self._write), url.query, body))
 
-    def is_same_write(self) -> bool:
-        """Return whether the recorded write is known to equal the earlier ones whose outcome is unknown.
+    def is_same_write(self) -> bool | None:
+        """Return whether the recorded write equals the earlier ones whose outcome is unknown.
 
-        Within one attempt, the recorder sends only equal writes, but it cannot compare streams.
+        Return ``None`` if that is not known. Within one attempt, the recorder sends only equal writes,
+        but it cannot compare streams.
         """
         digest = self.digest_write()
-        is_first_attempt = self._effect.first_unknown_attempt is None
-        return digest is not None and (is_first_attempt or digest == self._earlier_write)
+        if digest is None:
+            return None
+        if self._effect.first_unknown_attempt is None or self._earlier_writes == {digest}:
+            return True
+        return False if self._earlier_writes - {digest, None} else None
 
     def describe(self) -> str | None:
         """Return the recorded write for an operator, such as ``POST /v1/charges/***/capture``.

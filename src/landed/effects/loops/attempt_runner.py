@@ -182,7 +182,7 @@ class AttemptRunner:
     ) -> _RunningAttempt:
         context = self._worker_context
         digest = context.database.context.content_digest
-        endpoint = EndpointGuard(begun.effect, contract, digest, begun.earlier_write)
+        endpoint = EndpointGuard(begun.effect, contract, digest, begun.earlier_writes)
         scope = AttemptScope(describe_attempt(begun), context.registry.around_hooks)
         return _RunningAttempt(begun, contract, slot, endpoint, scope, started_ms)
 
@@ -457,7 +457,7 @@ class AttemptRunner:
                 return AttemptNotBegun(effect)
             begun = attempts.begin(db, effect, contract, worker=worker_context.worker)
             if isinstance(begun, BegunAttempt):
-                begun = replace(begun, earlier_write=attempts.find_unknown_write(db.conn, effect))
+                begun = replace(begun, earlier_writes=attempts.find_unknown_writes(db.conn, effect))
                 worker_context.crash_point("before_attempt_commit")
             return begun
 

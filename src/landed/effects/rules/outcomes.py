@@ -50,7 +50,7 @@ class ObservedAttempt:
         is_key_forgotten: The API may no longer know the idempotency key of that attempt.
         checks_key_first: The application declares that the API looks at the key before anything else.
         follows_key_check: The API gives this attempt's refusal only after it has looked at the key.
-        is_same_write: The write is known to equal the earlier ones whose outcome is unknown.
+        is_same_write: The write equals the earlier ones whose outcome is unknown. ``None`` if not known.
         is_declared: The application set ``on_unknown``, so the write may not be recorded.
         sends: The result of each recorded write request, in order.
         blocked: The reason why the ``api`` client blocked a write, or ``""``.
@@ -78,7 +78,7 @@ class ObservedAttempt:
     is_key_forgotten: bool = False
     checks_key_first: bool = False
     follows_key_check: bool = False
-    is_same_write: bool = False
+    is_same_write: bool | None = None
     is_declared: bool = False
     sends: tuple[Send, ...] = ()
     blocked: str = ""
@@ -236,6 +236,8 @@ def _proves_key_unused(attempt: ObservedAttempt, code: str) -> bool:
     if not (attempt.checks_key_first and attempt.sends and attempt.expects_rejection(code)):
         return False
     # A provider refuses a known key with another request, often with a status such as 422.
+    if attempt.is_same_write is False:
+        return False
     if int(code) not in _VAGUE_STATUSES and attempt.is_same_write:
         return True
     is_matched = attempt.has_predicate and isinstance(attempt.declared, RejectedByApi)

@@ -181,8 +181,8 @@ class BegunAttempt(Struct, frozen=True, gc=False):
     effect: EffectView
     attempt_no: int
     send_deadline_us: int
-    earlier_write: bytes | None = None
-    """For a resend, the result of ``find_unknown_write``."""
+    earlier_writes: frozenset[bytes | None] = frozenset()
+    """For a resend, the result of ``find_unknown_writes``."""
 
 
 class AttemptNotBegun(NamedTuple):
@@ -646,18 +646,17 @@ def find_overdue(db: AppConnection, *, limit: int) -> list[UUID]:
     return list(rows.scalars())
 
 
-def find_unknown_write(conn: Connection, effect: EffectView) -> bytes | None:
-    """Return the digest of the write that may have been executed, if all such attempts recorded the same.
+def find_unknown_writes(conn: Connection, effect: EffectView) -> frozenset[bytes | None]:
+    """Return enough digests of the writes that may have been executed to tell whether any two differ.
 
-    An attempt has none if it was interrupted, lost in a restore, or made by 0.1.0.
+    ``None`` stands for an attempt that was interrupted, lost in a restore, or made by 0.1.0.
     """
     query = select(attempts.c.response_digest).where(
         attempts.c.task_id == effect.effect_id,
         attempts.c.attempt_no >= (effect.first_unknown_attempt or 0),
         attempts.c.outcome.in_(("ambiguous", "in_flight", "key_conflict", "abandoned")),
     )
-    digests: Sequence[bytes | None] = conn.scalars(query.distinct().limit(2)).all()
-    return digests[0] if len(digests) == 1 else None
+    return frozenset(conn.scalars(query.distinct().limit(3)))
 
 
 def _closing_values(db: AppConnection, attempt: FinishedAttempt) -> Values:

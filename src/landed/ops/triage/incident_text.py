@@ -158,11 +158,10 @@ _LOST_RETRY: Final = (
     "the backup may have. Check at {api} before you decide."
 )
 _KEY_FIRST: Final = (
-    " If {api} looks at the idempotency key before anything else, declare checks_key_first=True on its "
-    "Api. An expected refusal then needs no operator. For a status that a proxy or a request in progress "
-    "can cause, such as 404 or 409, the function must also recognize the body and raise Rejected. "
-    "That holds for every status if the request has changed or an attempt was interrupted. "
-    "The write must go through `api` or a recorded client."
+    " An expected refusal needs no operator if {api} looks at the idempotency key before anything else, "
+    "and its Api declares that with checks_key_first=True. Each attempt must send the same request, "
+    "through `api` or a recorded client. After an interrupted attempt, or for a status such as 404 or 409, "
+    "the function must also recognize the body and raise Rejected."
 )
 _STOPPED: Final = "Automatic retries have stopped, but nothing is lost. Fix the error, then retry."
 _CONTINUING: Final = (
