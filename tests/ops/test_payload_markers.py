@@ -32,6 +32,7 @@ from landed.log.ids import AggregateKey
 from landed.log.offline.models import Run
 from landed.outbox import NotDelivered
 from landed.providers import Stripe
+from tests.effects.test_next_step import Shop
 from tests.ops.monitoring.test_tracing import spans
 
 __all__ = ["spans"]  # a fixture
@@ -265,6 +266,8 @@ async def test_no_output_has_a_payloads_value(open_bank, cli, orders, spans, cap
     cards = outputs["incidents"]["incidents"]
     assert {card["kind"] for card in cards} == KINDS
     assert {alert["kind"] for alert in bank.alerts} == KINDS - {"device"}
+    # A traceback can quote more than its exception's first line, such as a statement's parameters.
+    assert [alert["kind"] for alert in bank.alerts if alert["timeline"]] == []
     await bank.landed.close()
 
     request = next(card for card in cards if card["kind"] == "unknown_request")
@@ -323,3 +326,19 @@ async def test_a_card_names_the_request_and_the_fields_that_differ(open_bank):
     assert ["Request", "POST ***.example"] in details
     (conflict,) = [card for card in cards if card["kind"] == "conflict"]
     assert "in: data.object.***, data.object.code, data.object.digits" in conflict["description"]
+
+
+@pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
+async def test_a_card_masks_the_slug_of_an_argument(app_db):
+    shop = Shop(app_db)
+    shop.responses = lambda _: httpx.Response(503)
+
+    @shop.landed.effect(shop.api, key="{order}")
+    def invite(api, order: int, name: str):
+        return api.post("/users/zoe-muller")
+
+    async with shop:
+        shop.enqueue(invite, 7, "Zoë Müller")
+        await shop.work()
+        (card,) = await shop.incidents()
+    assert ["Request", "POST /users/***"] in card["details"]

@@ -1,6 +1,7 @@
 """An operator's action applies only to the members of an incident that the operator saw."""
 
 import asyncio
+import re
 import shlex
 import sys
 from types import SimpleNamespace
@@ -93,3 +94,31 @@ async def test_a_printed_command_leaves_out_a_later_member(app_db, capsys, monke
         assert "Applied to 2 of the incident's subjects. It left out 1" in capsys.readouterr().out
         await bank.work()
         assert bank.charged() == [1, 2]
+
+
+@on_sqlite
+@pytest.mark.parametrize("later", ["another step", "another attempt"])
+async def test_a_printed_command_leaves_out_later_work_of_its_subject(
+    app_db, capsys, monkeypatch, later
+):
+    """A colleague resolves the incident first, and the same order then has a new unknown outcome."""
+    bank = Bank(app_db)
+    ship = bank.effect("ship")
+    bank.statuses["/ship/7/0"] = 503
+    monkeypatch.setitem(sys.modules, "listed_bank", SimpleNamespace(landed=bank.landed))
+    async with bank:
+        await bank.reject(7, status=503)
+        await asyncio.to_thread(run, ["incidents", "list", "--app", "listed_bank:landed"])
+        resolution = "mark-succeeded" if later == "another step" else "mark-failed --retry"
+        (command,) = re.findall(
+            f"incidents resolve order/7 {resolution} .*:landed", capsys.readouterr().out
+        )
+        arguments = shlex.split(command.replace("…", "checked"))
+        assert await asyncio.to_thread(run, arguments) == 0
+        if later == "another step":
+            bank.enqueue(ship, 7)
+        await bank.work()
+        assert await asyncio.to_thread(run, arguments) != 0
+        assert "has changed since you saw it" in capsys.readouterr().err
+        await bank.work()
+        assert (len(bank.requested), len(await bank.incidents())) == (2, 1)

@@ -526,9 +526,8 @@ def _format_incident(incident: Json) -> list[str]:
     _, queue_option, queue_path = incident["command"].partition(" --queue ")
     target = queue_option + queue_path + TARGET.get()
     name = incident["name"] if incident["name"].isprintable() else incident["id"]
-    is_id = name == incident["id"]
     commands = [
-        (resolve_command(name, option, PROGRAM.get(), is_id=is_id) + target, option["label"])
+        (resolve_command(name, option, PROGRAM.get()) + target, option["label"])
         for option in incident["actions"]
     ]
     width = max((len(text) for text, _ in commands), default=0)

@@ -315,14 +315,12 @@ def covers_unseen(subject_kind: str, action: str) -> bool:
     return subject_kind not in (EFFECT, RECEIPT, unknown_requests.REQUEST)
 
 
-def resolve_command(
-    name: str, option: Json, program: str = "landed", *, is_id: bool = False
-) -> str:
+def resolve_command(name: str, option: Json, program: str = "landed") -> str:
     """Return the command line that applies one of an incident's resolutions.
 
-    ``is_id`` means that ``name`` is the incident's id, which covers whatever has joined it by then.
+    A subject's name needs ``--as-of`` too, because later work can have the same name, as in a saga.
     """
-    as_of = f" --as-of {option['as_of']}" if is_id and "as_of" in option else ""
+    as_of = f" --as-of {option['as_of']}" if "as_of" in option else ""
     reason = ' --reason "…"' if option.get("prompt") else ""
     approver = " --approver NAME" if option.get("needs_approver") else ""
     response = " --status 200 --body JSON" if option["action"] == "respond" else ""
@@ -355,9 +353,7 @@ def format_incident(
             option["as_of"] = members.newest_us
     name = shlex.quote(subject.about) if is_named else id
     options = f" {subject.words['options']}" if "options" in subject.words else ""
-    command = (
-        resolve_command(name, first, is_id=not is_named) if first else "landed worker MODULE:APP"
-    )
+    command = resolve_command(name, first) if first else "landed worker MODULE:APP"
     many = subject.words.get("many", "events")
     return {
         "id": id,

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import json
 import re
+import unicodedata
 from collections.abc import Iterator
+from itertools import filterfalse
 from typing import Final
 
 from landed._internal.config import HIDDEN
@@ -51,7 +53,9 @@ def _walk(values: list[object]) -> Iterator[str]:
 
 
 def _words(text: str) -> list[str]:
-    return _WORD.findall(text.casefold())
+    """Return a text's words without case or accents, as a slug has them."""
+    letters = unicodedata.normalize("NFKD", text.casefold())
+    return _WORD.findall("".join(filterfalse(unicodedata.combining, letters)))
 
 
 def _pieces(word: str) -> Iterator[str]:

@@ -592,7 +592,8 @@ class IncidentHook:
             return incident_list.find_open(alert["subject"].partition("/")[2])
 
         for entry in await self._runtime.database.read(find_incidents):
-            if entry["kind"] == unknown_requests.KIND:  # a caller or a path may be personal data
+            entry["timeline"] = None  # its tracebacks may quote a payload, so viewing it is audited
+            if entry["kind"] == unknown_requests.KIND:  # a caller may be personal data
                 entry["details"] = []
             if inspect.iscoroutinefunction(self._function):
                 await self._runtime.await_in_context(self._function(entry))
