@@ -154,3 +154,23 @@ async def run_loop(cards: Cards, name: str) -> None:
             if not await loop.run_once():
                 return
     pytest.fail("The loop makes no progress.")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
+async def test_handlers_do_not_read_the_history_again_after_a_failover(app_db, monkeypatch):
+    positions = []
+    feed = EmbeddedLog.feed
+
+    async def record_feed(log, read, **options):
+        positions.append(read.after)
+        return await feed(log, read, **options)
+
+    async with recording(app_db) as cards:
+        await write_all(cards, [1, 1])
+        await cards.work_until(2)
+        promote = "UPDATE landed.landed_log SET timeline = 'another'"
+        app_db.transact(lambda conn: conn.exec_driver_sql(promote))
+        monkeypatch.setattr(EmbeddedLog, "feed", record_feed)
+        await write_all(cards, [3])
+        assert (len(await cards.work_until(5)), 0 in positions) == (5, False)

@@ -361,6 +361,10 @@ class _FeedFollower:
         This is the position just before the first change in the restored log that the
         ``@store.on`` handlers have not received.
         """
+        # After a failover, the last received write is usually still there, so nothing new precedes it.
+        for entry in (await self._read_page(max(0, cursor.after - 1))).entries[:1]:
+            if entry.batch is not None and cursor.has_passed(entry):
+                return cursor.after
         after = 0
         while True:
             page = await self._read_page(after)

@@ -15,7 +15,7 @@ import pytest
 from landed._internal.clock import SystemClock
 from landed._internal.errors import StorageError
 from landed.log.limits import Limits
-from landed.log.model import Appended, FeedEntry, FeedPage, FeedRead, SequenceTaken, Unknown
+from landed.log.model import Appended, Busy, FeedEntry, FeedPage, FeedRead, SequenceTaken, Unknown
 from landed.log.storage.interface import submit_request
 from landed.log.storage.postgres import PostgresEngine, open_postgres
 from landed.log.storage.postgres.schema import MARGIN, ORDINAL_BITS
@@ -159,10 +159,11 @@ async def test_after_a_standby_promotion_new_feed_positions_exceed_all_earlier_o
         identity = engine.identity
         with look_into(url) as connection:
             connection.execute("UPDATE landed.landed_log SET timeline = 'another'")
+        assert isinstance(await submit_request(engine, write(key(), 2)), Busy)
         assert await submit_request(engine, write(key(), 2)) == Appended((2,))
         (second,) = await fed(engine, first.position)
         assert second.position - first.position >= MARGIN << ORDINAL_BITS
-        assert engine.identity == identity, "nothing was restored"
+        assert engine.identity.restore_epoch == identity.restore_epoch + 1, "it has no standby"
         assert await submit_request(engine, write(key(), 2)) == SequenceTaken(key(), 2, 2)
 
 

@@ -99,11 +99,12 @@ class Server:
             *("initdb", "-D", str(self._data), "-U", "postgres", "-A", "trust", "-E", "UTF8", "-N")
         )
 
-    def copy(self, primary: Server) -> None:
-        """Lay down a copy of a running primary that will follow it; what lay here is gone."""
+    def copy(self, primary: Server, *, is_standby: bool = True) -> None:
+        """Replace this server's data with a copy of a running primary."""
         shutil.rmtree(self._data, ignore_errors=True)
         self._ground.run(
-            *("pg_basebackup", "-D", str(self._data), "-d", primary.conninfo, "-R", "-N"),
+            *("pg_basebackup", "-D", str(self._data), "-d", primary.conninfo, "-N"),
+            *(["-R"] if is_standby else []),
             *("--checkpoint", "fast"),
         )
 

@@ -66,7 +66,7 @@ from landed.log.storage.postgres.commit import (
 )
 from landed.log.storage.postgres.reads import Readers
 from landed.log.storage.postgres.schema import PARTS_MAX
-from landed.log.storage.postgres.sessions import Sessions
+from landed.log.storage.postgres.sessions import SeenPosition, Sessions
 
 _SLOW_S: Final = 0.05
 """After a commit has run this long, queued changes that can be rejected stop waiting for it."""
@@ -115,10 +115,7 @@ class PostgresEngine:
         self._is_running = False
         self._is_slow = False
         self._is_stuck = False
-        self._position = 0
         self._written_at_s = time.monotonic()
-        self._position_in: LogIdentity | None = None
-        """The identity of the log that ``_position`` belongs to."""
         self._drained: asyncio.Future[None] | None = None
         self._closed: asyncio.Future[None] | None = None
 
@@ -137,7 +134,7 @@ class PostgresEngine:
             limits=self._limits,
             on_event=self._on_event,
             on_finished=self._check_drained,
-            on_position=self._advance_position,
+            on_position=self._sessions.advance_position,
         )
         self._committer = PostgresCommitter(
             self._sessions,
@@ -147,12 +144,12 @@ class PostgresEngine:
             on_event=self._on_event,
         )
         try:
-            self._position = await self._loop.run_in_executor(self._writer, self._committer.open)
+            position = await self._loop.run_in_executor(self._writer, self._committer.open)
         except BaseException:
             self._readers.shut_down()
             self._writer.shutdown(wait=True)
             raise
-        self._position_in = self.identity
+        self._sessions.seen = SeenPosition(self.identity, position)
         self._reclaimer = Reclaimer(
             lambda: reclaim(self._committer.connect()),
             self._writer,
@@ -180,7 +177,7 @@ class PostgresEngine:
     @property
     def position(self) -> int:
         """The highest log position that this process has written or read, or 0 if there is none."""
-        return self._position
+        return self._sessions.seen.position
 
     @property
     def is_stopped(self) -> bool:
@@ -391,7 +388,7 @@ class PostgresEngine:
                     result for result in results if result.timing is not ResponseTiming.IMMEDIATE
                 ]
                 self._report_commit(validated)
-                self._advance_position(outcome.position)
+                self._sessions.advance_position(outcome.position)
             self._end_group(len(results))
             self._respond(iter(results))
             self._readers.on_published()
@@ -498,14 +495,6 @@ class PostgresEngine:
         self._on_event("writer.committed", {"changes": len(group.staged), "bytes": group.bytes})
         if any(staged.batch is None for staged in group.staged):
             self._reclaimer.expect()
-
-    def _advance_position(self, position: int) -> None:
-        checked = self._sessions.checked
-        if checked is not None and checked.identity != self._position_in:
-            # A restored log may end earlier, and its readers would seem to be behind.
-            self._position_in = checked.identity
-            self._position = checked.highest
-        self._position = max(self._position, position)
 
     # --- shutdown
 

@@ -246,7 +246,8 @@ class StatementPipeline:
 # one timeline of one cluster. In two cases, ``shift`` is raised so that new positions exceed all
 # earlier ones:
 #
-# - A standby was promoted. Its transaction ids may repeat those of the old primary.
+# - A standby was promoted. Its transaction ids may repeat those of the old primary. Unless commits
+#   waited for a standby, it may lack some, so it also counts as a restore.
 # - The log was restored from a dump. Transaction ids may be much lower and the history may have
 #   diverged, so ``restore_epoch`` is also incremented.
 #
@@ -279,7 +280,8 @@ _STORED_IDENTITY: Final = (
 )
 _NOW: Final = (
     f"SELECT {_TIMELINE}, 'landed.landed_log'::regclass::oid::bigint, pg_current_xact_id()::text::bigint, "
-    f"coalesce((SELECT max(position) FROM landed.landed_log_entries), 0), {_DATABASE}"
+    f"coalesce((SELECT max(position) FROM landed.landed_log_entries), 0), {_DATABASE}, "
+    "current_setting('synchronous_standby_names') <> ''"
 )
 
 
@@ -301,9 +303,17 @@ class CheckedServer(NamedTuple):
     token: str
     """The value of ``SERVER``. The identity is valid in a transaction that sees the same value."""
     highest: int
-    """The highest stored position."""
+    """The highest position that is known to be stored."""
     database: int
     """The database's OID. Nothing else distinguishes a copy by ``CREATE DATABASE … TEMPLATE``."""
+    waits_for_standby: bool
+
+
+class SeenPosition(NamedTuple):
+    """The highest position that a read or a write has seen, with the log's identity at that time."""
+
+    identity: LogIdentity | None
+    position: int
 
 
 def sync_identity(
@@ -312,8 +322,9 @@ def sync_identity(
     """Detect a database restore or failover, and return the log's UUID and restore counter.
 
     The current server is compared with the one recorded in the ``landed_log`` row, which is
-    created if it is missing. A restore increments the counter. After a restore or a failover,
-    new log positions skip ahead, so that no earlier position is reused. See rule G3 in docs/development/rules.
+    created if it is missing. A restore increments the counter, and so does a failover that may have lost
+    commits. After any restore or failover, new log positions skip ahead, so that no earlier position is
+    reused. See rule R15 in docs/development/rules.
 
     ``known`` is what this process saw last. A backup may have a lower counter.
 
@@ -335,21 +346,25 @@ def sync_identity(
                 _check_sharding(stored, limits)
             now = connection.execute(_NOW).fetchone()
             assert now is not None
-            timeline, table_oid, xid, highest, database = now
+            timeline, table_oid, xid, highest, database, waits_for_standby = now
+            server = highest, database, waits_for_standby
             if stored is None:
                 identity = _create_identity(connection, limits, cluster, table_oid, timeline)
-                return CheckedServer(identity, _read_token(connection), highest, database)
+                return CheckedServer(identity, _read_token(connection), *server)
             if known is not None and known.identity.log_id != stored.log_id:
                 known = None
             seen_epoch = 0 if known is None else known.identity.restore_epoch
             is_promoted = stored.timeline != timeline
+            # A promoted standby may no longer have its primary's setting.
+            was_replicated = waits_for_standby if known is None else known.waits_for_standby
             is_copy = (
                 stored.table_oid != table_oid
                 or cluster not in ("", stored.cluster)
-                # The row has no place for this OID. A higher epoch shows that another process has noticed.
+                or (is_promoted and not was_replicated)
+                # Only a running process sees these. A higher epoch shows that another one has noticed.
                 or (
                     known is not None
-                    and known.database != database
+                    and (known.database != database or known.highest > highest)
                     and stored.restore_epoch <= seen_epoch
                 )
                 # Two clusters can give a table the same OID, but transaction ids never go back in one.
@@ -373,7 +388,7 @@ def sync_identity(
                     "timeline = %s, shift = %s",
                     (identity.restore_epoch, cluster, table_oid, timeline, shift),
                 )
-            return CheckedServer(identity, _read_token(connection), highest, database)
+            return CheckedServer(identity, _read_token(connection), *server)
     except psycopg.Error as error:
         raise storage_error(error, TransactionPhase.WORKING, doing="opening the log") from error
 
@@ -456,6 +471,7 @@ class Sessions:
         """Whether statements are prepared."""
         self.checked: CheckedServer | None = None
         """The result of the latest check of the server, by a reader or by the writer."""
+        self.seen = SeenPosition(None, 0)
         self._is_first = True
 
     def open_writer(self) -> tuple[psycopg.Connection[Any], CheckedServer, str]:
@@ -493,9 +509,23 @@ class Sessions:
 
     def check_identity(self, connection: psycopg.Connection[Any]) -> CheckedServer:
         """Call ``sync_identity``, and store its result in ``checked``."""
-        checked = sync_identity(connection, self._limits, self.checked)
+        known = self.checked
+        identity, position = self.seen
+        if known is not None and known.identity == identity:
+            known = known._replace(highest=max(known.highest, position))
+        checked = sync_identity(connection, self._limits, known)
         self.checked = checked
         return checked
+
+    def advance_position(self, position: int) -> None:
+        """Record a position in ``seen``. Only the event loop's thread may call this."""
+        identity, highest = self.seen
+        checked = self.checked
+        if checked is not None and checked.identity != identity:
+            # A restored log may end earlier, and its readers would seem to be behind.
+            identity = checked.identity
+            highest = checked.highest
+        self.seen = SeenPosition(identity, max(highest, position))
 
     def open_reader(self) -> psycopg.Connection[Any]:
         """Open a connection for reads.
