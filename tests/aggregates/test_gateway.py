@@ -26,7 +26,7 @@ from fastapi import FastAPI, HTTPException
 from starlette.testclient import TestClient
 
 from landed import ConfigurationError, Key, Landed, Problem, Rejected, Tenants
-from landed.aggregates import Event, Store, Value
+from landed.aggregates import Event, Store, Value, states
 from landed.aggregates.gateway import admission, gateway, journal
 from landed.cli.app import run
 from landed.log import AsyncQueue, DeviceQueue
@@ -621,6 +621,35 @@ def test_only_a_large_replay_leaves_the_event_loop(open_shop, tmp_path, read, si
         ref = shop.cards["a"] if read == "load" else shop.cards["a"].at(2)
         assert shop.store.load_sync(ref).state == (3 if read == "load" else 2)
     assert threads == {size > 10}
+
+
+def test_a_large_snapshot_is_written_and_read_off_the_event_loop(tmp_path, monkeypatch):
+    threads = []
+
+    def observe(function):
+        def call(*arguments):
+            threads.append(threading.current_thread().name.partition("_")[0])
+            return function(*arguments)
+
+        return call
+
+    def evolve(notes: str, _event: Redeemed) -> str:
+        return notes + "x" * 100_000
+
+    monkeypatch.setattr(states, "SNAPSHOT_EVERY", 1)
+    for name in "_encode_snapshot", "_decode_snapshot":
+        monkeypatch.setattr(states, name, observe(getattr(states, name)))
+    for key in "12":
+        landed = Landed("shop")
+        store = Store(landed, f"sqlite:///{tmp_path}/log.db")
+        card = store.aggregate("card", "", evolve, snapshot_version=1)["a"]
+        store.execute_sync(card, redeem_a_cent, key=Key.shared(key))
+        landed.close_sync()
+    assert threads == ["landed-decode"] * 3
+
+
+def redeem_a_cent(_state: object) -> list[Redeemed]:
+    return [Redeemed(1)]
 
 
 @CHECKS

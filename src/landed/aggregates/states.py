@@ -26,7 +26,7 @@ from landed.aggregates.model import (
     decode_envelope,
 )
 from landed.log.client.base import Log, batches_of
-from landed.log.commands.decoding import run_decoding
+from landed.log.commands.decoding import run_decoding, run_on_thread
 from landed.log.errors import (
     AggregateMissingError,
     TrimmedError,
@@ -300,16 +300,9 @@ class States(MemoryProjection[FoldedState]):
             ]
         except (AggregateMissingError, TrimmedError):
             return None
-        for batch in reversed(batches):
-            with suppress(TypeError, ValueError, AttributeError):  # the state's fields have changed
-                snapshot = msgspec.json.decode(batch.events[0].value, type=_StateSnapshot)
-                if version_max is not None and snapshot.version > version_max:
-                    continue
-                state = aggregate._codec.freeze(aggregate._codec.load(snapshot.state))
-                if snapshot.release == aggregate._describe_release(state):
-                    folded = FoldedState(state, snapshot.version)
-                    return Advance(key, 0, folded, snapshot.log_version, snapshot.client_seq, 0, ())
-        return None
+        events = [batch.events[0] for batch in reversed(batches)]
+        decode = partial(_decode_snapshot, aggregate, key, events, version_max)
+        return await run_decoding(events, decode)
 
     async def _save_snapshot(self, step: Advance[FoldedState]) -> None:
         """Store a snapshot. A failure is only logged, because a command may already be committed."""
@@ -324,12 +317,9 @@ class States(MemoryProjection[FoldedState]):
             unchanged = Part(step.key, (), step.version, False, False)
             guards = unchanged, build_epoch_guard(self._names.org, *self.epoch)
         try:
-            state = step.state.state
-            version = step.state.version
-            release = aggregate._describe_release(state)
-            state_json = aggregate._codec.dump(state)
-            snapshot = _StateSnapshot(release, state_json, version, step.version, step.client_seq)
-            event = Event.new(SNAPSHOT, msgspec.json.encode(snapshot), client_seq=0, event_id=None)
+            # A client can make a state large, and its size is known only afterwards.
+            content = await run_on_thread(partial(_encode_snapshot, aggregate, step))
+            event = Event.new(SNAPSHOT, content, client_seq=0, event_id=None)
             write = Write(client_id, (Part(snapshots_key, (event,), None, True, False), *guards))
             await log.write(write, timeout_s=TIMEOUT_S)
             newest = (await log.details(snapshots_key, timeout_s=TIMEOUT_S)).version
@@ -340,3 +330,31 @@ class States(MemoryProjection[FoldedState]):
             pass  # the aggregate has moved on, and a later snapshot will follow
         except (LandedError, TypeError, ValueError, AttributeError, RecursionError) as error:
             _LOG.warning("The snapshots of a %s were not updated: %s", aggregate.name, error)
+
+
+def _encode_snapshot(aggregate: Aggregate[Any, Any], step: Advance[FoldedState]) -> bytes:
+    state = step.state.state
+    release = aggregate._describe_release(state)
+    state_json = aggregate._codec.dump(state)
+    return msgspec.json.encode(
+        _StateSnapshot(release, state_json, step.state.version, step.version, step.client_seq)
+    )
+
+
+def _decode_snapshot(
+    aggregate: Aggregate[Any, Any],
+    key: AggregateKey,
+    events: Sequence[Event],
+    version_max: int | None,
+) -> Advance[FoldedState] | None:
+    """Return the first usable snapshot among ``events``."""
+    for event in events:
+        with suppress(TypeError, ValueError, AttributeError):  # the state's fields have changed
+            snapshot = msgspec.json.decode(event.value, type=_StateSnapshot)
+            if version_max is not None and snapshot.version > version_max:
+                continue
+            state = aggregate._codec.freeze(aggregate._codec.load(snapshot.state))
+            if snapshot.release == aggregate._describe_release(state):
+                folded = FoldedState(state, snapshot.version)
+                return Advance(key, 0, folded, snapshot.log_version, snapshot.client_seq, 0, ())
+    return None

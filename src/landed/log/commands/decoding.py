@@ -23,18 +23,23 @@ async def run_decoding(events: Iterable[Event], function: Callable[[], T]) -> T:
     """Call a function that decodes ``events`` and does no I/O. If they are large, it gets a thread."""
     if sum(len(event.value) for event in events) <= _ON_LOOP_BYTES_MAX:
         return function()
+    async with _LOCKS.setdefault(asyncio.get_running_loop(), asyncio.Lock()):
+        return await run_on_thread(function)
+
+
+async def run_on_thread(function: Callable[[], T]) -> T:
+    """Call a function that does no I/O on a thread of its own."""
     loop = asyncio.get_running_loop()
-    async with _LOCKS.setdefault(loop, asyncio.Lock()):
-        # Not the loop's default executor, whose threads may all be waiting for this result.
-        thread = ThreadPoolExecutor(1, thread_name_prefix="landed-decode")
-        try:
-            result = loop.run_in_executor(thread, contextvars.copy_context().run, _call, function)
-        except RuntimeError:  # in an `atexit` function, Python starts no more threads
-            return function()
-        else:
-            return await result
-        finally:
-            thread.shutdown(wait=False)
+    # Not the loop's default executor, whose threads may all be waiting for this result.
+    thread = ThreadPoolExecutor(1, thread_name_prefix="landed-decode")
+    try:
+        result = loop.run_in_executor(thread, contextvars.copy_context().run, _call, function)
+    except RuntimeError:  # in an `atexit` function, Python starts no more threads
+        return function()
+    else:
+        return await result
+    finally:
+        thread.shutdown(wait=False)
 
 
 def _call(function: Callable[[], T]) -> T:
