@@ -153,6 +153,29 @@ def serve_django():
     return httpx.WSGITransport(application)
 
 
+def check_rest_framework_login():
+    """Call the views without the middleware, so that only DRF's defaults require a login."""
+    from django.contrib.auth.models import AnonymousUser, User
+    from django.test import RequestFactory, override_settings
+    from django.urls import resolve
+
+    for permission, prefix, user, status in (
+        ("IsAuthenticated", "members", AnonymousUser(), 401),
+        ("IsAuthenticatedOrReadOnly", "members", AnonymousUser(), 401),
+        ("IsAuthenticated", "members", User(pk=7), 200),
+        ("IsAuthenticated", "offline", AnonymousUser(), 200),
+        ("AllowAny", "members", AnonymousUser(), 200),
+    ):
+        name = str(user.pk)
+        body = {"user": name, "device": str(uuid4()), "name": "gift", "events": []}
+        url = f"/{prefix}/events"
+        request = RequestFactory().post(url, body, "application/json", headers={"user": name})
+        request.user = user
+        defaults = {"DEFAULT_PERMISSION_CLASSES": [f"rest_framework.permissions.{permission}"]}
+        with override_settings(REST_FRAMEWORK=defaults):
+            assert resolve(url).func(request).status_code == status, (permission, prefix, user)
+
+
 transport = globals()[f"serve_{framework}"]()
 http = httpx.Client(transport=transport, base_url="http://shop/offline")
 assert "openQueue" in http.get("queue.js").text
@@ -172,6 +195,8 @@ with DeviceQueue.open(f"{folder}/stranger.db", user="None") as queue:
     assert queue.sync(stranger, timeout=30).needs_login
 assert store.load_sync(cards["None/gift"]).version == 0
 assert framework != "django" or stranger.get("queue.js").status_code == 200
+if framework == "django":
+    check_rest_framework_login()
 
 event = {"id": str(uuid4()), "type": "redeemed", "ms": 1, "data": {"cents": 4}}
 forged = json.dumps({"user": "ann", "device": str(uuid4()), "name": "gift", "events": [event]})

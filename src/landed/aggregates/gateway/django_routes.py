@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
+from django.conf import settings
 from django.http import HttpRequest, HttpResponse
 from django.urls import path
 from django.views.decorators.http import require_POST, require_safe
@@ -21,7 +22,10 @@ def build_urls(caller: Caller, receive: Receive, *, login_required: bool) -> lis
         async def read_body() -> bytes:
             return read_stream(request.read)
 
-        user = caller(request) if callable(caller) else caller
+        if login_required and _lacks_api_login(request):
+            user = None
+        else:
+            user = caller(request) if callable(caller) else caller
         return _respond(run_blocking(receive(user, request.headers, read_body)))
 
     def script(request: HttpRequest, script: str, **_prefix: object) -> HttpResponse:
@@ -31,6 +35,18 @@ def build_urls(caller: Caller, receive: Receive, *, login_required: bool) -> lis
         path("events", exempt_view(require_POST(upload), login_required=login_required)),
         path("<script>.js", exempt_view(require_safe(script))),
     ]
+
+
+def _lacks_api_login(request: HttpRequest) -> bool:
+    """Return whether Django REST framework's defaults restrict all writes, and nobody is logged in.
+
+    The gateway is none of its views, because they need a CSRF token, which a queue does not send.
+    """
+    permissions = getattr(settings, "REST_FRAMEWORK", {}).get("DEFAULT_PERMISSION_CLASSES") or ()
+    if all(name == "rest_framework.permissions.AllowAny" for name in permissions):
+        return False
+    user = getattr(request, "user", None)
+    return user is None or not user.is_authenticated
 
 
 def _respond(reply: GatewayReply) -> HttpResponse:

@@ -108,8 +108,9 @@ class Gateway:
         """Return URL patterns: ``path("offline/", include(gateway.django_urls()))``.
 
         Args:
-            login_required: Whether Django's ``LoginRequiredMiddleware``, if you use it, applies to
-                uploads. Pass ``False`` only if ``caller`` authenticates the request itself, as with a
+            login_required: Whether an upload needs a logged-in ``request.user``, if the project has
+                ``LoginRequiredMiddleware`` or restrictive ``DEFAULT_PERMISSION_CLASSES`` for DRF.
+                Pass ``False`` only if ``caller`` authenticates the request itself, as with a
                 device's token, and returns ``None`` for a stranger. The scripts need no login.
 
         Raises:
