@@ -100,12 +100,7 @@ async def read_feed(url: str) -> object:
     ("before", "kind", "after", "fix"),
     [
         ({}, "gift_card", {}, 'store.aggregate("card", …)'),
-        (
-            {},
-            "card",
-            {"name": "cards"},
-            'Landed("shop", …). In tests, use Store(landed, "memory:")',
-        ),
+        ({}, "card", {"name": "cards"}, 'Landed("shop", …). A second application must keep'),
         ({}, "card", {"has_tenants": True}, "Keep tenants="),
         ({"has_tenants": True}, "card", {}, "Keep tenants="),
         ({"has_tenants": True}, "card", {"has_tenants": True, "shared": True}, "shared=False"),
@@ -126,6 +121,14 @@ def test_a_rename_is_rejected_until_it_is_confirmed(log, cli, before, kind, afte
     assert renamed.issue(kind) == 1
     assert Release(log, "card", **before).issue("card") == 2
     assert Release(log, kind, **after).issue(kind) == 2
+
+
+def test_tenants_are_confirmed_once_for_processes_with_different_aggregates(file_log, cli):
+    Release(file_log, "card", "order").issue("order")
+    smaller = Release(file_log, "card", has_tenants=True)
+    assert cli(smaller.landed, 'admin remove-handler "option tenants"')[0] == 0
+    smaller.load()
+    assert Release(file_log, "card", "order", has_tenants=True).issue("order") == 1
 
 
 class Code(NamedTuple):

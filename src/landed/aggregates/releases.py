@@ -60,8 +60,8 @@ _LOG: Final = logging.getLogger("landed")
 class Declaration(NamedTuple):
     """One name in this process."""
 
-    has_tenants: bool = False
-    """Whether a tenant is part of its ids."""
+    scope: str = ""
+    """``tenant`` if a tenant is part of its ids, ``shared`` if all tenants share it, or else empty."""
     module: str = ""
     list_events: Callable[[], Iterable[str]] = tuple
     """It is called late, because a projection gets its functions after its name."""
@@ -70,7 +70,7 @@ class Declaration(NamedTuple):
 class _Entry(Struct, omit_defaults=True):
     """One name in the record. It is never removed, because its events stay too."""
 
-    has_tenants: bool = False
+    scope: str = ""
     modules: set[str] = set()
     """The modules that declare it, in all code bases. It is empty once each has dropped it."""
     events: set[str] = set()
@@ -104,8 +104,8 @@ class _Record(Struct):
     """By kind and name, such as ``aggregate card``."""
     started: set[str] = set()
     """The digests of all releases that have started."""
-    confirmed: dict[str, bool] = {}
-    """The names that may be dropped or changed, each with its ``has_tenants`` at that time."""
+    confirmed: dict[str, str] = {}
+    """The names that may be dropped or changed, each with its ``scope`` at that time."""
 
 
 class _Stored(Generic[T]):
@@ -172,7 +172,7 @@ class ReleaseCheck:
         self._names = names
         self._log = log
         self._key = AggregateKey(names.org, INTERNAL, names.derive("names"))
-        self._declarations = {TENANTS: Declaration(has_tenants)}
+        self._declarations = {TENANTS: Declaration("tenant" if has_tenants else "")}
         self._checked = self._declarations
         self._problems: list[str] = []
         """What the latest comparison has found, or suspects while it searches the feed."""
@@ -272,7 +272,7 @@ class ReleaseCheck:
                 entry.modules = {module for module in entry.modules if not _is_visible(module)}
         for name, declaration in self._declarations.items():
             entry = record.entries.setdefault(name, _Entry())
-            entry.has_tenants = declaration.has_tenants
+            entry.scope = declaration.scope
             entry.events = set(declaration.list_events())
             if is_new and declaration.module:
                 entry.modules.add(declaration.module)
@@ -281,7 +281,7 @@ class ReleaseCheck:
         """Remove the confirmations that would otherwise apply to a much later release."""
         for name in record.confirmed.keys() & record.entries.keys():
             if name in self._declarations:
-                is_spent = self._declarations[name].has_tenants == record.confirmed[name]
+                is_spent = self._declarations[name].scope == record.confirmed[name]
             else:  # other code may still have the name, and rename it later
                 is_shared = not all(map(_is_visible, record.entries[name].modules))
                 is_spent = is_shared and bool(self._find_successors(name, record))
@@ -289,9 +289,7 @@ class ReleaseCheck:
                 del record.confirmed[name]
 
     def _digest(self) -> str:
-        release = sorted(
-            (name, new.has_tenants, new.module) for name, new in self._declarations.items()
-        )
+        release = sorted((name, new.scope, new.module) for name, new in self._declarations.items())
         return hashlib.sha256(msgspec.json.encode(release)).hexdigest()[:16]
 
     def _list(self, kind: str) -> set[str]:
@@ -323,7 +321,7 @@ class ReleaseCheck:
         suspects = {
             name: with_confirmation(problem, name)
             for name, old in sorted(record.entries.items())
-            if record.confirmed.get(name) != old.has_tenants
+            if record.confirmed.get(name) != old.scope
             and (problem := self._check_name(name, old, record))
         }
         self._problems = list(suspects.values())
@@ -359,18 +357,18 @@ class ReleaseCheck:
                 f"The application no longer has {name}, and now has {added}. This looks like a rename, "
                 f'which would {risk}. If it is one, keep the name: store.{kind}("{stored_name}", …).'
             )
-        if new.has_tenants == old.has_tenants:
+        if new.scope == old.scope:
             return None
         if name == TENANTS:
             return (
-                f"Tenants were {'on' if old.has_tenants else 'off'}. A tenant is part of the id of every "
+                f"Tenants were {'on' if old.scope else 'off'}. A tenant is part of the id of every "
                 "aggregate and key, so this release would hide stored events. Keep tenants= as it was."
             )
-        if record.entries[TENANTS].has_tenants != self._declarations[TENANTS].has_tenants:
-            return None  # that is the one problem
+        if not (old.scope and new.scope):
+            return None  # tenants= has changed, which is the one problem
         return (
             f"The option shared= of {name} has changed. It is part of every id, so this release would "
-            f"hide its events. Keep it: shared={not old.has_tenants}."
+            f"hide its events. Keep it: shared={old.scope == 'shared'}."
         )
 
     async def _check_new_application(self, log: Log, record: _Record) -> list[str]:
@@ -381,9 +379,10 @@ class ReleaseCheck:
         ]
         suspects = [
             with_confirmation(
-                f"The application {self._application!r} is new in this log, and {other!r} also has "
+                f"The application {self._application!r} is not recorded in this log, and {other!r} also has "
                 f"{', '.join(sorted(common))}. This looks like a rename, which would hide all events "
                 f'and used keys. If it is one, keep the name: Landed("{other}", …). '
+                "A second application must keep its own name, and needs one confirmation. "
                 'In tests, use Store(landed, "memory:"), or set LANDED_DEV=1 to skip this check.',
                 f"application {other}",
             )
@@ -445,7 +444,7 @@ class ReleaseCheck:
             known = {f"application {other}": _Entry() for other in namesakes}
             old = (known | (await stored.read()).entries).get(name)
             if old is not None:
-                confirmation = {name: old.has_tenants}
+                confirmation = {name: old.scope}
                 await stored.update(
                     lambda record: record.confirmed.update(confirmation), self._names
                 )

@@ -204,8 +204,10 @@ class Store:
         )
         if self._aggregates.setdefault(self._names.type_of(name).bytes, aggregate) is not aggregate:
             raise ConfigurationError(f"Two aggregates have the name {name}. Rename the new one.")
-        has_tenants = self._landed._resources.settings.tenants is not None and not shared
-        declaration = Declaration(has_tenants, calling_module(), aggregate._events.keys)
+        scope = ""
+        if self._landed._resources.settings.tenants is not None:
+            scope = "shared" if shared else "tenant"
+        declaration = Declaration(scope, calling_module(), aggregate._events.keys)
         self._release.declare(f"aggregate {name}", declaration)
         return aggregate
 
@@ -508,7 +510,7 @@ class Store:
             ConfigurationError: An argument is invalid, or another projection has the name.
         """
         projection = self._projections.add(name, version=version, reset=reset, timeout=timeout)
-        declaration = Declaration(False, calling_module(), projection._definition.list_functions)
+        declaration = Declaration("", calling_module(), projection._definition.list_functions)
         self._release.declare(f"projection {name}", declaration)
         return projection
 
