@@ -222,7 +222,8 @@ async def test_requests_are_grouped_by_how_far_the_route_got(open_shop, capsys):
         assert code == 0
         for expected in (f"{name} is unknown", errors[1]["where"], CALLER, "route POST /pay/"):
             assert expected in output
-        why = "--reason", "paid", "--no-approver"
+        as_of = output.partition("--as-of ")[2].split()[0]
+        why = "--reason", "paid", "--no-approver", "--as-of", as_of
         await shop.cli(capsys, "incidents", "resolve", name, "respond", "--status", "201", *why)
         assert f"{name} is completed" in (await shop.cli(capsys, "explain", name))[1]
 

@@ -326,12 +326,15 @@ def _explain_work(db: OpenedDatabase, action: Action, what: str, *, reveal: bool
     from landed.ops import audit
     from landed.ops.request_timeline import explain_requests
     from landed.ops.timeline import SEARCH_MAX, find_related, load_timelines
+    from landed.ops.triage import unknown_requests
     from landed.ops.triage.payloads import reveal_subject
 
     def output(tx: AppConnection) -> list[Timeline]:
         return list(load_timelines(tx, find_related(tx.conn, what)).values())
 
     timelines = db.read_sync(output)
+    if db.read_sync(lambda tx: unknown_requests.find_keys(tx.conn, what)):
+        unknown_requests.sweep_sync(db)  # the printed commands apply only to an existing incident
     document = db.read_sync(lambda tx: explain_requests(tx, what))
     db.act(audit.audit_timelines, action, {timeline.id: timeline.kind for timeline in timelines})
     document += [

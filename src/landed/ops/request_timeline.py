@@ -33,7 +33,7 @@ def _explain(row: Row[Any], now_us: int) -> dict[str, Any]:
         else:
             waits_for = "an operator checks whether the request took effect"
             for action in ("respond", "release-key"):
-                option = {"action": action, "prompt": True, "needs_approver": True}
+                option = {"action": action, "prompt": True, "needs_approver": True, "as_of": now_us}
                 commands.append(resolve_command(name, option))
     return {
         "kind": unknown_requests.REQUEST,
