@@ -98,8 +98,9 @@ async def test_a_printed_command_leaves_out_a_later_member(app_db, capsys, monke
 
 @on_sqlite
 @pytest.mark.parametrize("later", ["another step", "another attempt"])
+@pytest.mark.parametrize(("view", "others"), [("list", []), ("show order/7", [8])])
 async def test_a_printed_command_leaves_out_later_work_of_its_subject(
-    app_db, capsys, monkeypatch, later
+    app_db, capsys, monkeypatch, later, view, others
 ):
     """A colleague resolves the incident first, and the same order then has a new unknown outcome."""
     bank = Bank(app_db)
@@ -107,8 +108,8 @@ async def test_a_printed_command_leaves_out_later_work_of_its_subject(
     bank.statuses["/ship/7/0"] = 503
     monkeypatch.setitem(sys.modules, "listed_bank", SimpleNamespace(landed=bank.landed))
     async with bank:
-        await bank.reject(7, status=503)
-        await asyncio.to_thread(run, ["incidents", "list", "--app", "listed_bank:landed"])
+        await bank.reject(7, *others, status=503)
+        await asyncio.to_thread(run, ["incidents", *view.split(), "--app", "listed_bank:landed"])
         resolution = "mark-succeeded" if later == "another step" else "mark-failed --retry"
         (command,) = re.findall(
             f"incidents resolve order/7 {resolution} .*:landed", capsys.readouterr().out
@@ -121,4 +122,5 @@ async def test_a_printed_command_leaves_out_later_work_of_its_subject(
         assert await asyncio.to_thread(run, arguments) != 0
         assert "has changed since you saw it" in capsys.readouterr().err
         await bank.work()
-        assert (len(bank.requested), len(await bank.incidents())) == (2, 1)
+        unknown = sum(card["count"] for card in await bank.incidents())
+        assert (len(bank.requested), unknown) == (2 + len(others), 1 + len(others))

@@ -372,7 +372,8 @@ def _format_timeline(timeline: dict[str, Any]) -> list[str]:
         output += [f"      {frame}" for frame in line["traceback"].splitlines()]
     for title, items in (
         ("next", [timeline["waits_for"]] if timeline["waits_for"] else []),
-        ("can be resolved by", timeline["resolvable_by"]),
+        # A line for each, because a shell would run all of these opposite commands.
+        *(("can be resolved by", [way]) for way in timeline["resolvable_by"]),
         ("related", [f"{kind} {id}" for kind, id in timeline["related"]]),
     ):
         if items:

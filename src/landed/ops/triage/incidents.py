@@ -344,7 +344,7 @@ def format_incident(
     now_us: int,
     members: Members | None = None,
 ) -> Json:
-    """Return an incident as JSON, without its timeline. Pass ``members`` if more subjects can join it."""
+    """Return an incident as JSON, without its timeline. Pass ``members`` if it has rows."""
     texts = format_texts(subject.kind, count, subject.words)
     first = next(iter(texts["actions"]), None)
     is_named = count == 1 and " " not in subject.about and not subject.words.get("is_unnamed")
@@ -720,7 +720,12 @@ class IncidentList:
         for row in rows:
             id = f"{ITEM}{row['incident_id']}"
             subject = subjects.describe(row)
-            entries.append(format_incident(id, row["opened_at"], 1, subject, now_us=self.now_us))
+            members = Members(row["subject_kind"], row["opened_at"])
+            entries.append(
+                format_incident(
+                    id, row["opened_at"], 1, subject, now_us=self.now_us, members=members
+                )
+            )
         return entries
 
     def _representative(self, cause: str) -> SubjectInfo | None:
