@@ -33,6 +33,7 @@ from landed.log.model import FeedEntry
 from landed.testing import harness
 from landed.worker.store import projection_cursors as projections
 from tests.aggregates.shop import back_up
+from tests.aggregates.test_pages import run_loop
 from tests.support import forked
 from tests.support.databases import on_postgres, on_sqlite
 from tests.support.internals import projection_cursors, projection_versions, run
@@ -421,8 +422,9 @@ async def test_waiting_for_a_projection_does_not_succeed_while_an_open_transacti
 
 @on_sqlite
 @pytest.mark.parametrize("is_event_lost", [False, True])
+@pytest.mark.parametrize("is_erased", [False, True])
 async def test_a_projection_requires_a_rebuild_only_if_the_restored_log_lacks_an_applied_event(
-    app_db, tmp_path, is_event_lost
+    app_db, tmp_path, is_event_lost, is_erased
 ):
     log, backup = f"{app_db.url}-log", f"sqlite:///{tmp_path}/backup"
     async with Release(app_db) as release:
@@ -434,12 +436,38 @@ async def test_a_projection_requires_a_rebuild_only_if_the_restored_log_lacks_an
         await release.work()
     (tmp_path / "backup").replace(tmp_path / "app.db-log")
     async with Release(app_db) as release:
+        if is_erased:  # the aggregate of the last applied event
+            name = "b" if is_event_lost else "a"
+            await release.do(move, name, 4)
+            await release.store.erase(release.purses[name])
         await release.do(move, "c", 3)
         await release.landed.worker().run_until_idle()
         if is_event_lost:
             assert "restored from a backup" in release.problems()[0]
             await release.projection.rebuild()
         assert (release.lines(), release.problems()) == ([("a", 1), ("c", 3)], [])
+
+
+@on_sqlite
+async def test_a_projection_continues_after_a_lossless_restore_during_an_erasure(app_db, tmp_path):
+    """The last entry that it has read is the mark that begins the erasure, which is then deleted."""
+
+    def create_release() -> Release:
+        release = Release(app_db)
+        release.store.on(release.purses, name="notify", atomic=False)(lambda event: None)
+        return release
+
+    async with create_release() as release:
+        await release.do(move, "a", 1)
+        await release.store.erase(release.purses["a"])
+        await run_loop(release, "balances")
+        await run_loop(release, "aggregates")
+    back_up(f"{app_db.url}-log", f"sqlite:///{tmp_path}/backup")
+    (tmp_path / "backup").replace(tmp_path / "app.db-log")
+    async with create_release() as release:
+        await release.do(move, "c", 3)
+        await run_loop(release, "balances")
+        assert release.lines() == [("a", 1), ("c", 3)]
 
 
 @pytest.mark.parametrize("is_interrupted", [False, True])

@@ -25,7 +25,7 @@ from landed._internal.instrumentation import suppress_spans
 from landed._internal.task_errors import RetryTransactionError
 from landed.aggregates.events import read_events
 from landed.aggregates.handlers import is_restored
-from landed.aggregates.model import INTERNAL, Aggregate, Names
+from landed.aggregates.model import ERASING, INTERNAL, Aggregate, Names
 from landed.aggregates.shared_log import SharedLog
 from landed.db.connection import AppConnection, is_outage, is_retryable
 from landed.db.database import Database
@@ -194,8 +194,10 @@ class _Planner:
             if type_id != INTERNAL:
                 self._find_functions(write, str(type_id))
             return write
-        write.anchor = _identify_entry(entry)
         aggregate = definition.aggregates[type_id]
+        # The mark that begins an erasure changes no table, and nothing of its write will remain.
+        if aggregate is None or entry.batch is None or entry.batch.events[0].type_major != ERASING:
+            write.anchor = _identify_entry(entry)
         if aggregate is None:
             write.about = str(entry.key)
             write.events = 1
@@ -505,7 +507,8 @@ class Projector:
         position = 0 if state.anchor is None else state.anchor[0]
         if state.anchor is not None:
             page = await self._read(position - 1, 1)
-            if [_identify_entry(entry) for entry in page.entries] != [state.anchor]:
+            found = [_identify_entry(entry) for entry in page.entries if entry.position == position]
+            if found != [state.anchor] and (found or not await self._has_write_of(state.anchor)):
                 raise _StopError(
                     "The log was restored from a backup or replaced, and lacks events that the tables "
                     f"contain. {_rebuild_hint(self._definition)}",
@@ -515,6 +518,19 @@ class Projector:
             state, log=(info.log_id, info.restore_epoch), after=position
         )
         return int(await self._commit(resumed_state, self._cursor.behind_since))
+
+    async def _has_write_of(self, anchor: tuple[int, str]) -> bool:
+        """Return whether the log has another part of the write whose entry an erasure may have removed.
+
+        A command's receipt precedes its events, and an upload's journal entry follows them.
+        """
+        position, identity = anchor
+        for neighbor in position - 1, position + 1:
+            for entry in (await self._read(max(0, neighbor - 1), 1)).entries:
+                batch = entry.batch if entry.position == neighbor else None
+                if batch is not None and identity.endswith(f"@{batch.server_ms}"):
+                    return True
+        return False
 
     # --- Events
 
