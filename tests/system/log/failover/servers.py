@@ -117,8 +117,9 @@ class Server:
         settings = {
             **_SETTINGS,
             "port": str(self.port),
-            "synchronous_standby_names": standby_names,
         }
+        if standby_names:  # an option of the command cannot be changed later
+            settings["synchronous_standby_names"] = standby_names
         flags = [part for name, value in settings.items() for part in ("-c", f"{name}={value}")]
         program = str(self._ground.binaries / "postgres")
         with (self._ground.home / f"{self.name}.log").open("ab") as log:
@@ -139,6 +140,15 @@ class Server:
         with suppress(psycopg.OperationalError), psycopg.connect(self.conninfo) as connection:
             row = connection.execute(question).fetchone()  # type: ignore[call-overload]
             return None if row is None else row[0]
+
+    def set_standby_names(self, names: str) -> None:
+        """Change ``synchronous_standby_names`` of a server that was started without it."""
+        with psycopg.connect(self.conninfo, autocommit=True) as connection:
+            connection.execute(f"ALTER SYSTEM SET synchronous_standby_names = '{names}'")
+            connection.execute("SELECT pg_reload_conf()")
+        self._wait(
+            lambda: self.ask("SHOW synchronous_standby_names") == names, "it is not reloaded"
+        )
 
     def wait_for_standby(self) -> None:
         """Wait until a standby follows whom commits wait for."""

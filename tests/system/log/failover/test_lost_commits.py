@@ -46,12 +46,31 @@ def test_no_command_sees_an_event_that_the_server_has_lost(loss):
         assert (add(other, 2), add(running, 4)) == (3, 7)
 
 
-async def test_a_failover_to_a_synchronous_standby_is_no_restore():
-    with pair_of(is_strict=False) as pair:
+@pytest.mark.parametrize(("is_strict", "restores"), [(True, 0), (False, 1)])
+async def test_a_failover_is_no_restore_if_both_servers_wait(is_strict, restores):
+    with pair_of(is_strict=is_strict) as pair:
         async with await connect(f"postgresql://postgres@{pair.hosts}/postgres") as log:
             await log.write(write(key(), 1))
             before = await log.info()
             pair.primary.kill()
             pair.swap()
             assert len((await log.read(Read(key()))).batches) == 1
-            assert (await log.info()).restore_epoch == before.restore_epoch
+            assert (await log.info()).restore_epoch == before.restore_epoch + restores
+
+
+async def test_a_failover_is_a_restore_once_commits_no_longer_wait():
+    """An operator turns synchronous replication off on the primary alone."""
+    with pair_of(is_strict=True) as pair:
+        pair.primary.crash()
+        pair.primary.start()
+        pair.primary.set_standby_names("*")
+        pair.primary.wait_for_standby()
+        async with await connect(f"postgresql://postgres@{pair.hosts}/postgres") as log:
+            await log.write(write(key(), 1))
+            before = await log.info()
+            pair.primary.set_standby_names("")
+            await log.read(Read(key()))
+            pair.primary.kill()
+            pair.swap()
+            await log.read(Read(key()))
+            assert (await log.info()).restore_epoch == before.restore_epoch + 1

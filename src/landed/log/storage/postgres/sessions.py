@@ -262,14 +262,16 @@ _TIMELINE: Final = (
 _DATABASE: Final = (
     "(SELECT oid::bigint FROM pg_catalog.pg_database WHERE datname = pg_catalog.current_database())"
 )
+_WAITS_FOR_STANDBY: Final = "pg_catalog.current_setting('synchronous_standby_names') <> ''"
 SERVER: Final = (
     "pg_catalog.concat_ws('/', extract(epoch FROM pg_catalog.pg_postmaster_start_time()), "
-    f"{_TIMELINE}, {_DATABASE}, tableoid, log_id, restore_epoch, cluster, table_oid, timeline, shift)"
+    f"{_TIMELINE}, {_DATABASE}, {_WAITS_FOR_STANDBY}, "
+    "tableoid, log_id, restore_epoch, cluster, table_oid, timeline, shift)"
 )
 """SQL expression on ``landed_log`` that changes whenever the server or the log may be another one.
 
 It has the server's start time instead of the cluster's id, which is read from a file, and which some
-roles may not read.
+roles may not read. It also changes with synchronous replication, which decides what a failover means.
 """
 
 IDENTITY_LOCK: Final = 0x6C64_6C6F_6770_6C61
@@ -281,7 +283,7 @@ _STORED_IDENTITY: Final = (
 _NOW: Final = (
     f"SELECT {_TIMELINE}, 'landed.landed_log'::regclass::oid::bigint, pg_current_xact_id()::text::bigint, "
     f"coalesce((SELECT max(position) FROM landed.landed_log_entries), 0), {_DATABASE}, "
-    "current_setting('synchronous_standby_names') <> ''"
+    f"{_WAITS_FOR_STANDBY}"
 )
 
 
@@ -355,8 +357,8 @@ def sync_identity(
                 known = None
             seen_epoch = 0 if known is None else known.identity.restore_epoch
             is_promoted = stored.timeline != timeline
-            # A promoted standby may no longer have its primary's setting.
-            was_replicated = waits_for_standby if known is None else known.waits_for_standby
+            # A cluster that commits without a standby now may have done so before the failover too.
+            was_replicated = waits_for_standby and (known is None or known.waits_for_standby)
             is_copy = (
                 stored.table_oid != table_oid
                 or cluster not in ("", stored.cluster)
