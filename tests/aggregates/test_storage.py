@@ -157,6 +157,7 @@ class Issuing(TestCase):
 """
 
 
+@pytest.mark.slow
 def test_djangos_test_runner_can_drop_the_database_of_the_log(postgres_url, tmp_path, request):
     url = make_url(postgres_url)
     database = {"ENGINE": "django.db.backends.postgresql", "NAME": url.database}

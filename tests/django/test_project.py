@@ -74,6 +74,7 @@ def test_the_django_shop_example_passes_its_own_tests(tmp_path):
 
 
 @pytest.mark.parametrize("writes_with", ["orm", "sync", "async"])
+@pytest.mark.slow
 def test_the_worker_closes_caches_and_clears_the_query_log_after_each_task(writes_with, tmp_path):
     script = Path(__file__).with_name("cleanup.py")
     ran = forked.run([sys.executable, str(script), writes_with], cwd=tmp_path, timeout=120)

@@ -170,6 +170,7 @@ FOUND = {
 
 
 @pytest.mark.parametrize("name", FOUND)
+@pytest.mark.slow
 def test_saved_failing_scenarios_from_random_testing_no_longer_violate_an_invariant(
     name: str,
 ) -> None:

@@ -285,6 +285,7 @@ async def test_the_example_of_a_shared_state_on_postgres_runs(postgres_url):
     assert page["found"].state == 7
 
 
+@pytest.mark.slow
 def test_the_example_of_a_projection_into_application_tables_runs():
     page = Page("docs/log/projections.md")
     Path("cards.py").write_text(page.source("store.projection("))
