@@ -13,6 +13,7 @@ from functools import partial
 from types import SimpleNamespace
 from uuid import UUID, uuid4
 
+import flask
 import pytest
 from sqlalchemy import (
     ForeignKey,
@@ -465,6 +466,28 @@ async def test_a_projection_continues_after_a_lossless_restore_during_an_erasure
     back_up(f"{app_db.url}-log", f"sqlite:///{tmp_path}/backup")
     (tmp_path / "backup").replace(tmp_path / "app.db-log")
     async with create_release() as release:
+        await release.do(move, "c", 3)
+        await run_loop(release, "balances")
+        assert release.lines() == [("a", 1), ("c", 3)]
+
+
+@on_sqlite
+async def test_a_projection_continues_after_the_restore_of_an_erased_upload(app_db, tmp_path):
+    """An upload has no receipt, so only its journal entry shows that the restore has not lost it."""
+    async with Release(app_db) as release:
+        gateway = release.store.offline_gateway(
+            events=[Moved], key=lambda _, name: release.purses[name], caller=lambda: "ann"
+        )
+        app = flask.Flask("shop")
+        app.register_blueprint(gateway.flask_blueprint())
+        event = {"id": uuid4(), "type": "moved", "ms": 1, "data": {"cents": 1}}
+        upload = {"user": "ann", "device": uuid4(), "name": "a", "events": [event]}
+        await asyncio.to_thread(app.test_client().post, "/events", json=upload)
+        await run_loop(release, "balances")
+        await release.store.erase(release.purses["a"])
+    back_up(f"{app_db.url}-log", f"sqlite:///{tmp_path}/backup")
+    (tmp_path / "backup").replace(tmp_path / "app.db-log")
+    async with Release(app_db) as release:
         await release.do(move, "c", 3)
         await run_loop(release, "balances")
         assert release.lines() == [("a", 1), ("c", 3)]

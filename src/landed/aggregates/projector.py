@@ -507,8 +507,11 @@ class Projector:
         position = 0 if state.anchor is None else state.anchor[0]
         if state.anchor is not None:
             page = await self._read(position - 1, 1)
-            found = [_identify_entry(entry) for entry in page.entries if entry.position == position]
-            if found != [state.anchor] and (found or not await self._has_write_of(state.anchor)):
+            if page.entries and page.entries[0].position == position:
+                has_survived = _identify_entry(page.entries[0]) == state.anchor
+            else:
+                has_survived = await self._has_write_of(state.anchor)
+            if not has_survived:
                 raise _StopError(
                     "The log was restored from a backup or replaced, and lacks events that the tables "
                     f"contain. {_rebuild_hint(self._definition)}",
