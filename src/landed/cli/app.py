@@ -42,6 +42,7 @@ COMMANDS: Final = {
         "incidents": ("incidents", "List, show and resolve incidents."),
         "pause": ("pauses", "Pause a function, an Api, a source's handlers or an outbox."),
         "resume": ("pauses", "End a pause."),
+        "cancel": ("cancel", "Cancel the waiting work of a function."),
         "explain": (
             "doctor",
             "Show the history of a task, event, request or aggregate.",

@@ -35,6 +35,13 @@ class OpenedDatabase(Database):
         """
         return self.transact_sync(lambda db: function(db, *arguments, **keywords))
 
+    def detect_restore(self) -> None:
+        """Record a restore that no process has seen yet, before relying on an effect being unsent."""
+        from landed.worker.dispatch.restore_detection import check_at_startup
+
+        if self.app is not None:
+            self.act(check_at_startup, is_detecting=not self.app.runtime.is_dev)
+
     @property
     def registry(self) -> Registry:
         """The webhook sources, event handlers and external calls registered on the application.

@@ -13,7 +13,14 @@ from landed._internal.clock import SystemClock
 from landed._internal.errors import ConfigurationError
 from landed._internal.task_errors import ActionRejectedError
 from landed.cli.app import PROGRAM, TARGET
-from landed.cli.operator import CommandResult, command, format_time, report_change
+from landed.cli.operator import (
+    CommandResult,
+    command,
+    format_time,
+    report_change,
+    report_interruption,
+    run_pages,
+)
 
 if TYPE_CHECKING:
     from sqlalchemy import Connection
@@ -235,6 +242,7 @@ def resolve(
 
     An incident's id resolves all of its subjects. A subject, such as order/77, resolves only that one.
     The commands that `incidents list` prints have --as-of, so they apply only to what was listed.
+    A large incident is resolved in pages. You can interrupt this command and run it again.
 
     Every resolution is audited with its actor. All but safe retries need --reason. A decision about an
     unknown outcome also needs --approver or --no-approver. "lookup" asks the provider for the outcome now.
@@ -287,14 +295,14 @@ def resolve(
     earlier = None
     if db is not None:
         earlier = db.read_sync(lambda tx: find_decision(tx.conn, action.actor, key))
-    if earlier is not None:
+    if db is not None and earlier is not None:
         earlier_action, earlier_incident = earlier
         if _arguments_for(earlier_action) != arguments:
             raise ConfigurationError(
                 "This --action-id was used for another resolution. Pass a new id, or omit the "
                 "option."
             )
-        return _format_resolution(earlier_incident, is_repeat=True)
+        return _finish_resolution(db, action, earlier_incident, is_repeat=True)
     incident = _require_one(_find_incidents(db, devices, subject), subject)
     available = {
         _arguments_for(option["action"]): option["action"] for option in incident["actions"]
@@ -323,7 +331,26 @@ def resolve(
         status=status,
     )
     registry = None if db.app is None else db.registry
-    return _format_resolution(db.act(decide, registry, incident["id"], request, devices))
+    return _finish_resolution(
+        db, action, db.act(decide, registry, incident["id"], request, devices)
+    )
+
+
+def _finish_resolution(
+    db: OpenedDatabase, action: Action, incident: Json, *, is_repeat: bool = False
+) -> CommandResult:
+    """Apply a resolution to the subjects beyond its first page, and return the command's output."""
+    from landed.ops.triage.resolution import PagedResolution
+
+    if "left" in incident:
+        registry = None if db.app is None else db.registry
+        key = str(action.action_id)
+        resolution = db.read_sync(lambda tx: PagedResolution(tx.conn, registry, action.actor, key))
+        progress = run_pages(db, resolution.pages, action)
+        if progress.left:
+            return report_interruption(progress, action, id=incident["id"])
+        incident = db.read_sync(lambda tx: resolution.format_result(tx, progress))
+    return _format_resolution(incident, is_repeat=is_repeat)
 
 
 def _arguments_for(action: str) -> str:
@@ -413,7 +440,10 @@ def _format_resolution(incident: Json, *, is_repeat: bool = False) -> CommandRes
             f"Applied to {incident['applied']:,} of the incident's subjects. It left out "
             f"{incident['left_out']:,} that joined later. See `landed incidents list`."
         )
-    return CommandResult({**incident, "is_repeat": is_repeat}, [line])
+    lines = [line]
+    if skipped := incident.get("skipped"):
+        lines.append(f"Skipped {skipped:,} whose state did not allow it.")
+    return CommandResult({**incident, "is_repeat": is_repeat}, lines)
 
 
 def _look_up(db: OpenedDatabase, action: Action, subject: str) -> CommandResult:

@@ -18,7 +18,7 @@ from uuid import UUID, uuid4
 import typer
 
 from landed._internal.config import redacted
-from landed._internal.errors import ConfigurationError, IncompatibleStorageError
+from landed._internal.errors import ConfigurationError, IncompatibleStorageError, StorageError
 from landed.cli.app import EXIT_INTERRUPTED, TARGET, adapt_hints, echo
 
 if TYPE_CHECKING:
@@ -27,6 +27,7 @@ if TYPE_CHECKING:
     from landed.app import Landed
     from landed.cli.database import OpenedDatabase
     from landed.ops.audit import Action, ActionResult
+    from landed.ops.triage.bulk import BulkAction, Progress
     from landed.resources import StoreHooks
 
 DatabaseOption = Annotated[
@@ -102,6 +103,31 @@ def report_change(
     """
     document = {**subject, "is_repeat": result.is_repeat, **result.after}
     return CommandResult(document, [repeated if result.is_repeat and repeated else line])
+
+
+def run_pages(db: OpenedDatabase, pages: BulkAction, action: Action) -> Progress:
+    """Run an action's remaining pages, and show its progress. Subjects are left only after Ctrl-C."""
+    progress = pages.start
+    try:
+        for progress in pages.run(db):
+            if progress.applied and progress.left:
+                echo(f"{progress.applied:,} done, {progress.left:,} left", err=True)
+    except KeyboardInterrupt:
+        return db.read_sync(pages.read_progress)  # the last page may have committed
+    except StorageError:
+        echo(*report_interruption(progress, action).lines, err=True)
+        raise
+    return progress
+
+
+def report_interruption(progress: Progress, action: Action, **subject: object) -> CommandResult:
+    """Build the output of an action that has subjects left. ``subject`` adds fields to the JSON."""
+    line = (
+        f"Stopped with {progress.applied:,} done and {progress.left:,} left. To continue, run the same "
+        f"command with --action-id {action.action_id}"
+    )
+    document = {**subject, **progress.to_json(), "action_id": action.action_id}
+    return CommandResult(document, [line], is_interrupted=True)
 
 
 def command(

@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 import re
+import time
 from collections import Counter
 from collections.abc import Callable, Collection, Mapping
 from datetime import UTC, datetime, timedelta
 from functools import partial
 from typing import Any, Final
 from uuid import NAMESPACE_URL, UUID, uuid4, uuid5
+
+import msgspec
 
 from landed._internal.errors import StorageError
 from landed._internal.task_errors import ActionRejectedError
@@ -28,7 +31,7 @@ from landed.ops.activity import (
 )
 from landed.ops.monitoring import stats
 from landed.ops.timeline import load_timelines
-from landed.ops.triage import task_actions
+from landed.ops.triage import bulk, cancellation, task_actions
 from landed.ops.triage.incident_text import format_iso_time
 from landed.ops.triage.incidents import format_timeline
 from landed.ops.triage.payloads import reveal_subject
@@ -47,6 +50,9 @@ TEXT_MAX: Final = 500
 _PAYLOAD_BYTES_SHOWN: Final = 65_536
 _RELATED_MAX: Final = 20
 _LOCK_WAIT_S: Final = 0.5
+_PAGES_MAX: Final = 25
+_PAGES_S: Final = 1.5
+"""A request starts no page of a bulk action after this time. The browser waits for five seconds."""
 _US: Final = 1_000_000
 _EPOCH: Final = datetime.fromtimestamp(0, UTC)
 _CURSOR: Final = re.compile(r"([0-9]{1,17})-([0-9a-f]{32})")
@@ -291,6 +297,14 @@ def _format_targets(db: AppConnection, registry: Registry) -> list[Json]:
     ]
 
 
+def preview_cancellation(db: AppConnection, registry: Registry, name: str) -> tuple[int, Json]:
+    """Count the waiting work of a function. Return the HTTP status and JSON body."""
+    try:
+        return 200, msgspec.to_builtins(cancellation.preview(db, registry, name))
+    except ActionRejectedError as e:
+        return 404, {"title": str(e)}
+
+
 # --- Actions. These functions block
 
 
@@ -348,6 +362,41 @@ def act(runtime: Runtime, body: Json, *, actor: str, key: str) -> Json:
             )
         results.append({"id": str(id), "is_applied": error is None, "error": error})
     return {"results": results}
+
+
+def run_pages(runtime: Runtime, pages: bulk.BulkAction) -> bulk.Progress:
+    """Run one request's share of an action. If subjects are left, respond with 202 to have it repeated."""
+    until_s = time.monotonic() + _PAGES_S
+    steps = pages.run(runtime.background_database, pages_max=_PAGES_MAX)
+    progress = next(steps)
+    for progress in steps:
+        if time.monotonic() > until_s:
+            return progress
+    return progress
+
+
+def cancel_function(runtime: Runtime, body: Json, *, actor: str, key: str) -> tuple[int, Json]:
+    """Begin or continue to cancel the work that a preview has counted. Return the HTTP status and JSON body.
+
+    Raises:
+        InvalidRequestError: The request is invalid. Nothing was changed.
+    """
+    name = check_text("function", body["function"])
+    reason = check_text("reason", body.get("reason", ""))
+    as_of = max(int(body["as_of"]), 0)
+    if len(reason) < WHY_CHARS_MIN:
+        raise InvalidRequestError(REASON_MISSING)
+    action_id = uuid5(NAMESPACE_URL, f"{actor}/{key}")
+    action = audit.Action(action_id=action_id, actor=actor, reason=reason)
+    detect_restore(runtime)
+    try:
+        pages = _transact(
+            runtime, lambda db: cancellation.begin(db, runtime.registry, action, name, as_of)
+        )
+        progress = run_pages(runtime, pages)
+    except ActionRejectedError as e:
+        return 409, {"title": str(e)}
+    return 202 if progress.left else 200, progress.to_json()
 
 
 def change_pause(runtime: Runtime, body: Json, *, actor: str, key: str) -> tuple[int, Json]:

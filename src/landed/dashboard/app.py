@@ -53,6 +53,7 @@ from landed.ops.triage.incidents import ExternalIncidents, IncidentList
 from landed.ops.triage.resolution import (
     REASON_MISSING,
     WHY_CHARS_MIN,
+    PagedResolution,
     ReasonMissingError,
     ResolutionRequest,
     decide,
@@ -330,6 +331,12 @@ class Dashboard:
                 return await self._with_header(
                     actor, lambda db: activity.workers_page(db, self._runtime.registry)
                 )
+            case ["api", "cancellations"]:
+                name = check_text("function", query.get("function", ""))
+                status, preview = await self._runtime.background_database.read(
+                    lambda db: activity.preview_cancellation(db, self._runtime.registry, name)
+                )
+                return JSONResponse(preview, status)
             case ["api", "incidents", id, "items"]:
                 await self._audit_access(actor, lambda conn: subjects_of(conn, id))
                 return JSONResponse(
@@ -407,6 +414,12 @@ class Dashboard:
                     )
                     status, result = await self._runtime.run_off_loop(change)
                     self._runtime.notify()
+                case ["api", "cancellations"]:
+                    cancel = partial(
+                        activity.cancel_function, self._runtime, body, actor=actor, key=key
+                    )
+                    status, result = await self._runtime.run_off_loop(cancel)
+                    self._runtime.notify()
                 case ["api", "activity", id, "payload"]:
                     reveal = partial(activity.reveal, self._runtime, id, body, actor=actor)
                     result = await self._runtime.run_off_loop(reveal)
@@ -440,6 +453,9 @@ class Dashboard:
 
         try:
             entry = await runtime.background_database.transact(work)
+            status, result = 200, {"incident": entry}
+            if "left" in entry:
+                status, result = await self._continue_resolution(resolution)
         except ReasonMissingError as e:
             return 422, {"title": str(e)}
         except ActionRejectedError as e:
@@ -450,7 +466,20 @@ class Dashboard:
                 ),
             }
         runtime.notify()
-        return 200, {"incident": entry}
+        return status, result
+
+    async def _continue_resolution(self, request: ResolutionRequest) -> tuple[int, Json]:
+        runtime = self._runtime
+        read = runtime.background_database.read
+        resolution = await read(
+            lambda db: PagedResolution(db.conn, runtime.registry, request.actor, request.key)
+        )
+        progress = await runtime.run_off_loop(
+            partial(activity.run_pages, runtime, resolution.pages)
+        )
+        if progress.left:
+            return 202, progress.to_json()
+        return 200, {"incident": await read(lambda db: resolution.format_result(db, progress))}
 
     async def _replay(self, id: UUID, actor: str, reason: str, key: str) -> tuple[int, Json]:
         """Run a stored event's handlers again. Return the HTTP status and JSON body.

@@ -237,6 +237,11 @@ class Database:
         """Run ``work`` like ``transact``, and block until it has committed."""
         return self._run_sync(work, **options)
 
+    def give_way(self, seconds: float) -> None:
+        """Block between two pages of bulk work on SQLite, whose lock would not reach other writers."""
+        if not self.is_postgres:
+            time.sleep(seconds)
+
     async def read(self, work: Work[T]) -> T:
         """Run ``work``, which only reads, without waiting for a writer or delaying one."""
         return await self._run_async(partial(self._run, work, is_reading=True))

@@ -17,6 +17,7 @@ from sqlalchemy import Connection, RowMapping, select
 from landed._internal.keys import StoredPayload, get_encryption_keys, readable
 from landed._internal.task_errors import ActionRejectedError, RetryTransactionError
 from landed.db.connection import AppConnection, insert_into
+from landed.db.statements import ID, TEXT, BulkStatement
 from landed.db.tables import audit_log, effects, receipts
 from landed.inbox import quarantine
 from landed.inbox.classification import SourceConfig
@@ -38,6 +39,10 @@ class Action:
     action_id: UUID
     actor: str
     reason: str
+
+    def for_item(self, item: object) -> Action:
+        """Return the action on one of several items. A repeated request produces the same id."""
+        return replace(self, action_id=uuid5(self.action_id, str(item)))
 
 
 class ActionResult(NamedTuple):
@@ -105,6 +110,32 @@ def perform(
     if inserted_row is None:
         raise _concurrent_error(action)
     return ActionResult(before, after)
+
+
+def record_items(
+    db: AppConnection, action: Action, verb: str, changes: Mapping[str, tuple[Details, Details]]
+) -> None:
+    """Write the audit records of further subjects, from within the ``work`` of ``perform``."""
+    rows = [
+        {
+            "action_id": action.for_item(subject).action_id,
+            "actor": action.actor,
+            "action": verb,
+            "subject": subject,
+            "reason": action.reason,
+            "before": json.dumps(before),
+            "after": json.dumps(after),
+        }
+        for subject, (before, after) in changes.items()
+    ]
+    _RECORD.run(db, rows)
+
+
+_RECORD: Final = BulkStatement(
+    lambda parts: parts.insert(audit_log, at=parts.now).on_conflict_do_nothing(),
+    action_id=ID,
+    **dict.fromkeys(("actor", "action", "subject", "reason", "before", "after"), TEXT),
+)
 
 
 def details_of(stored: str) -> Mapping[str, Any]:

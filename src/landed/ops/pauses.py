@@ -69,7 +69,7 @@ def pause(
     """
 
     def work() -> tuple[Details, Details]:
-        target, _ = _find_target(db.conn, registry, kind, name)
+        target, _ = find_target(db.conn, registry, kind, name)
         if not pauses.pause(db, target.scopes[0], by=action.actor, why=action.reason):
             raise ActionRejectedError(f"The {kind} {name} is already paused.")
         return {"is_paused": False}, {"is_paused": True}
@@ -106,7 +106,7 @@ def resume(
     """
 
     def work() -> tuple[Details, Details]:
-        target, current_pause = _find_target(db.conn, registry, kind, name)
+        target, current_pause = find_target(db.conn, registry, kind, name)
         resumed_scopes = [scope for scope in target.scopes if pauses.resume(db.conn, scope)]
         if current_pause is None or not resumed_scopes:
             raise ActionRejectedError(f"The {kind} {name} is not paused.")
@@ -117,9 +117,14 @@ def resume(
     return perform(db, action, "queue.resume", f"{kind}/{name}", work)
 
 
-def _find_target(
+def find_target(
     conn: Connection, registry: Registry, kind: str, name: str
 ) -> tuple[PauseTarget, Pause | None]:
+    """Return the target with this current or former name, and its pause.
+
+    Raises:
+        ActionRejectedError: There is none. The message lists the known names.
+    """
     of_kind = [entry for entry in list_targets(conn, registry) if entry[0].kind == kind]
     for target, current_pause in of_kind:
         if scope_of(kind, name) in target.scopes:

@@ -1,6 +1,6 @@
 // Incident cards and their resolution buttons. All incident text comes from the server.
 
-import { button, failure, get, h, isViewOnly, payloadForm, post, announce, timeline, when } from "./parts.js";
+import { button, failure, get, h, isViewOnly, payloadForm, postInPages, announce, timeline, when } from "./parts.js";
 
 const LANDED = document.documentElement.dataset.landed ?? "./"; // the relative URL of landed.asgi()
 const OPEN_AT_ONCE = 10; // later incidents are collapsed to one row each
@@ -22,7 +22,8 @@ export function show(list, incidents) {
       card.row = list.childElementCount < OPEN_AT_ONCE ? null : h("summary", {});
       list.append(h("li", {}, card.row ? h("details", { class: "closed" }, card.row, card.article) : card.article));
     } else if (incident.version <= card.incident.version) continue;
-    draw(card, incident);
+    if (card.isResolving) card.missed = incident;
+    else draw(card, incident);
   }
 }
 
@@ -143,11 +144,14 @@ function promptForReason(card, { action }, element) {
 }
 
 async function resolve(card, option, reason = "", approval = {}) {
-  const response = await post(`${LANDED}api/incidents/${card.incident.id}`, { action: option.action, reason, version: card.incident.version, shown: card.incident.count, ...approval });
+  const request = { action: option.action, reason, version: card.incident.version, shown: card.incident.count, ...approval };
+  card.isResolving = true; // a live update would say that the operator may leave, while pages are left
+  const response = await postInPages(`${LANDED}api/incidents/${card.incident.id}`, request, card.article).finally(() => { card.isResolving = false; });
   if (response.incident) {
     if (reason) card.mode = null; // closes the form
     draw(card, response.incident);
   }
+  if (card.missed?.version > card.incident.version) draw(card, card.missed);
   if (response.status === 409) {
     card.actions.prepend(h("p", { class: "outcome other", tabindex: -1 }, response.title));
     card.actions.firstElementChild.focus();

@@ -1,6 +1,6 @@
 // The page of workers, schedules, queues and pauses.
 
-import { $, announce, button, h, isViewOnly, pause, post, when } from "./parts.js";
+import { $, announce, button, get, h, isViewOnly, many, pause, post, postInPages, reasonField, required, when } from "./parts.js";
 import { REFRESH_MS, count, link, load, redraw, state, stateOf } from "./items.js";
 
 /** Fill a table. On a narrow screen, each cell shows its column's heading. */
@@ -19,6 +19,7 @@ const KINDS = { function: "Function", api: "API", source: "Source", outbox: "Out
 const NOTES = {
   pause: "All workers stop starting its work within two seconds. Running attempts finish, and new work stays queued. An effect is still cancelled at its deadline.",
   resume: "Workers start its queued work, oldest first.",
+  cancel: "This cannot be undone. It includes delayed and failed calls of all tenants, but none that is running or is enqueued from now on. An effect's done functions are called.",
 };
 
 /** Ask for confirmation and a reason, then pause or resume a target. */
@@ -40,6 +41,33 @@ function confirmChange({ kind, name }, action, label) {
   reason.focus();
 }
 
+/** Show how much work of a function waits, ask for a reason, then cancel that work. */
+async function confirmCancel(name) {
+  const { waiting, sent, as_of: asOf, is_paused: isPaused } = await get(`api/cancellations?function=${encodeURIComponent(name)}`);
+  const dialog = $("confirm");
+  const title = (text) => h("h2", { id: "confirm-title" }, h("b", {}, text));
+  const close = (label) => button(label, () => dialog.close(), { kind: "quiet" });
+  const reason = reasonField();
+  const send = button(`Cancel ${many(waiting, "call")}`, async () => {
+    const response = await postInPages("api/cancellations", { function: name, as_of: asOf, reason: required(reason) }, form);
+    if (response.status !== 200) throw new Error(response.title);
+    const skipped = response.skipped ? [h("p", {}, `Skipped ${many(response.skipped, "call")} that had started or may have been executed.`)] : [];
+    form.replaceChildren(title(`Cancelled ${many(response.applied, "call")} of ${name}`), ...skipped, h("div", { class: "actions" }, close("Close")));
+    form.querySelector("button").focus();
+    announce(form.firstChild.textContent);
+    await refresh();
+  }, { kind: "main" });
+  const form = h("form", { submit: (event) => { event.preventDefault(); send.focus(); } },
+    title(waiting ? `Cancel ${many(waiting, "waiting call")} of ${name}?` : `${name} has no waiting calls`),
+    waiting > 0 && h("p", {}, NOTES.cancel),
+    sent > 0 && h("p", {}, `${many(sent, "call")} may have been executed, and will not be cancelled.`),
+    waiting > 0 && !isPaused && h("p", { class: "bad" }, "It is not paused, so workers keep starting its work."),
+    waiting > 0 && h("label", {}, "Reason", reason),
+    h("div", { class: "actions" }, waiting > 0 && send, close("Back")));
+  dialog.replaceChildren(form);
+  dialog.showModal();
+}
+
 function pausableRow(target) {
   const { kind, name, pause: own, paused_with: parent } = target;
   const [action, label] = own ? ["resume", "Resume"] : ["pause", "Pause"];
@@ -47,7 +75,10 @@ function pausableRow(target) {
   return [
     name, KINDS[kind],
     own ? [state("retrying", "Paused"), " ", when(own.at), h("small", {}, `${own.by}: ${own.reason}`)] : parent ? state("retrying", `Paused with ${parent}`) : state("succeeded", "Active"),
-    isViewOnly ? "–" : button(label, () => confirmChange(target, action, label), attributes),
+    isViewOnly ? "–" : [
+      kind === "function" && [button("Cancel waiting work…", () => confirmCancel(name), { kind: "quiet", "aria-label": `Cancel waiting work of ${name}`, "data-focus": `cancel/${name}` }), " "],
+      button(label, () => confirmChange(target, action, label), attributes),
+    ],
   ];
 }
 

@@ -1,7 +1,7 @@
 """Storage of effects: reading and inserting their rows, their order versions, and their contracts.
 
-A state is changed only by ``try_transition`` or by the conditional updates in attempts.py, and only as the
-table in transitions.py allows.
+A state is changed only by ``try_transition``, ``transition_locked`` or the conditional updates in attempts.py, and only
+as the table in transitions.py allows.
 """
 
 from __future__ import annotations
@@ -223,6 +223,11 @@ def locked_view(db: AppConnection, effect_id: UUID) -> tuple[EffectView, int] | 
     return None if row is None else (_to_view(row[:-1]), row[-1])
 
 
+def locked_views(db: AppConnection, effect_ids: list[UUID]) -> list[EffectView]:
+    """Lock and read several effects in one of Landed's own transactions, in the order of their ids."""
+    return [_to_view(row[:-1]) for row in _LOCKED.execute(db, ids=effect_ids)] if effect_ids else []
+
+
 def lock_leased(db: AppConnection, batch: Sequence[claims.Claim]) -> set[UUID]:
     """Lock claimed effects, and return the ids of those whose leases have not ended.
 
@@ -279,6 +284,18 @@ def try_transition(
         .values(state=to.value, **values)
     )
     return result.rowcount == 1
+
+
+def transition_locked(
+    conn: Connection, locked: Sequence[EffectView], to: EffectState, values: dict[str, object]
+) -> None:
+    """Do what ``try_transition`` does for effects from ``locked_views``. Only one can have a ``result``."""
+    if "result" in values:
+        (effect,) = locked
+        try_transition(conn, effect, to, values)
+    else:
+        is_chosen = effects.c.effect_id.in_([effect.effect_id for effect in locked])
+        conn.execute(update(effects).where(is_chosen).values(state=to.value, **values))
 
 
 def view_by_identity(
@@ -481,7 +498,25 @@ def request(db: AppConnection, intent: EffectRequest) -> EffectRef:
         if (existing := view_by_identity(db.conn, identity)) is None:
             raise
         return _join_existing(db, intent, existing)
-    values = {
+    is_inserted = insert_and_run(
+        db,
+        WriteStep(_INSERT, [_build_row(db, intent, effect_id, identity, version)]),
+        _cause_step(effect_id, intent.cause),
+        claims.put_step([_build_entry(intent, effect_id, version)]),
+    )
+    if not is_inserted:
+        existing = view_by_identity(db.conn, identity)
+        if existing is None and intent.order is not None and version is not None:
+            raise _version_conflict(intent.order, version)  # a concurrent transaction took it
+        assert existing is not None, "the conflicting row is visible in the same transaction"
+        return _join_existing(db, intent, existing)
+    return EffectRef(effect_id, intent.effect_key, identity, EffectState.PENDING, is_created=True)
+
+
+def _build_row(
+    db: AppConnection, intent: EffectRequest, effect_id: UUID, identity: UUID, version: int | None
+) -> dict[str, Any]:
+    return {
         "effect_id": effect_id,
         "api": intent.api,
         "function": intent.function,
@@ -505,9 +540,12 @@ def request(db: AppConnection, intent: EffectRequest) -> EffectRef:
         "tenant": intent.tenant,
         "traceparent": current_traceparent(),
     }
+
+
+def _build_entry(intent: EffectRequest, effect_id: UUID, version: int | None) -> claims.QueueEntry:
     is_strict = intent.order is not None and intent.order.policy is OrderPolicy.STRICT
     order = intent.order if is_strict else None
-    entry = claims.QueueEntry(
+    return claims.QueueEntry(
         effect_id,
         EFFECT,
         effect_queue(intent.api),
@@ -518,19 +556,6 @@ def request(db: AppConnection, intent: EffectRequest) -> EffectRef:
         after_us=intent.after_us or 0,
         tenant=intent.tenant,
     )
-    is_inserted = insert_and_run(
-        db,
-        WriteStep(_INSERT, [values]),
-        _cause_step(effect_id, intent.cause),
-        claims.put_step([entry]),
-    )
-    if not is_inserted:
-        existing = view_by_identity(db.conn, identity)
-        if existing is None and intent.order is not None and version is not None:
-            raise _version_conflict(intent.order, version)  # a concurrent transaction took it
-        assert existing is not None, "the conflicting row is visible in the same transaction"
-        return _join_existing(db, intent, existing)
-    return EffectRef(effect_id, intent.effect_key, identity, EffectState.PENDING, is_created=True)
 
 
 def revise(db: AppConnection, previous: UUID, intent: EffectRequest) -> EffectRef:
@@ -582,16 +607,37 @@ def revise_compacted(db: AppConnection, previous: EffectView, intent: EffectRequ
     return ref
 
 
-def repeat(db: AppConnection, rejected: EffectView, cause: Cause) -> EffectRef:
-    """Enqueue a copy of an effect that the API rejected, and return a reference to the copy.
+def repeat(db: AppConnection, rejected: Sequence[EffectView], action_id: UUID) -> dict[UUID, UUID]:
+    """Enqueue a copy of each locked effect that the API rejected. Return the copies' ids by the originals'.
 
     Lookups by the application's key then find the copy. The copy gets a new idempotency key,
     because the API may replay the rejection for the old one.
 
     Raises:
-        ActionRejectedError: The effect was not rejected, was already retried, uses ``order_by``, or
+        ActionRejectedError: An effect was not rejected, was already retried, uses ``order_by``, or
             has had its arguments erased.
     """
+    ids = [effect.effect_id for effect in rejected]
+    query = select(effects.c.effect_id, effects.c.payload_form).where(effects.c.effect_id.in_(ids))
+    forms: dict[UUID, str] = dict(db.conn.execute(query).all())
+    new_ids = sorted(db.new_id() for _ in rejected)
+    intents = {
+        id: _request_copy(effect, forms[effect.effect_id], action_id)
+        for id, effect in zip(new_ids, rejected, strict=True)
+    }
+    rows = [
+        _build_row(db, intent, id, _identity(db, intent), None) for id, intent in intents.items()
+    ]
+    inserted = {id: intents[id] for (id,) in _INSERT_EACH.run_returning(db, rows)}
+    _CAUSE.run(db, [_cause_step(id, intent.cause).rows[0] for id, intent in inserted.items()])
+    claims.put(db, [_build_entry(intent, id, None) for id, intent in inserted.items()])
+    copy_ids = [id if id in inserted else request(db, intents[id]).effect_id for id in new_ids]
+    copies = dict(zip(ids, copy_ids, strict=True))
+    _SUPERSEDE.run(db, [{"id": id, "copy": copy} for id, copy in copies.items()])
+    return copies
+
+
+def _request_copy(rejected: EffectView, form: str, action_id: UUID) -> EffectRequest:
     if rejected.state is not EffectState.REJECTED or rejected.superseded_by is not None:
         raise ActionRejectedError(
             "Only a rejected effect that has not been retried yet can be retried."
@@ -601,28 +647,19 @@ def repeat(db: AppConnection, rejected: EffectView, cause: Cause) -> EffectRef:
             f"Effect {rejected.effect_id} cannot be retried, because its arguments were "
             "erased or it has an order key (order_by=). Enqueue it again with a new key."
         )
-    is_rejected_effect = effects.c.effect_id == rejected.effect_id
-    form = db.conn.execute(
-        select(effects.c.payload_form).where(is_rejected_effect).with_for_update(key_share=True)
-    ).scalar_one()
-    intent = EffectRequest(
+    return EffectRequest(
         api=rejected.api,
         function=rejected.function,
         effect_key=rejected.effect_key,
         payload=rejected.payload,
         fingerprint=Fingerprint(form, rejected.fingerprint),
         contract_digest=rejected.contract_digest,
-        cause=cause,
+        cause=Cause(kind="operator", id=str(action_id), since_us=rejected.finished_at),
         not_after_us=rejected.not_after,
         tenant=rejected.tenant,
         has_stable_key=rejected.has_stable_key,
         after=rejected,
     )
-    ref = request(db, intent)
-    db.conn.execute(
-        update(effects).where(is_rejected_effect).values(superseded_by=ref.effect_id, reason=None)
-    )
-    return ref
 
 
 def _identity(db: AppConnection, intent: EffectRequest) -> UUID:
@@ -684,6 +721,18 @@ _NEW: Final[Mapping[str, TypeEngine[Any]]] = {
     "traceparent": TEXT,
 }
 _INSERT: Final = Prepared(lambda parts: _build_insert(parts).returning(effects.c.effect_id), **_NEW)
+_INSERT_EACH: Final = BulkStatement(
+    lambda parts: _build_insert(parts).returning(effects.c.effect_id), **_NEW
+)
+_SUPERSEDE: Final = BulkStatement(
+    lambda parts: (
+        update(effects)
+        .where(parts.has_id(effects.c.effect_id, "id"))
+        .values(superseded_by=parts["copy"], reason=None)
+    ),
+    id=ID,
+    copy=ID,
+)
 _CAUSE_COLUMNS: Final[Mapping[str, TypeEngine[Any]]] = {
     "effect_id": ID,
     "cause_kind": TEXT,

@@ -279,6 +279,13 @@ def end_hold(
     return True
 
 
+def accept_held(db: AppConnection, held: Sequence[tuple[EffectView, Delays]]) -> None:
+    """Make locked, held rejections final for an operator, and call their ``done`` functions."""
+    values: dict[str, object] = {"reason": EffectReason.OPERATOR.value}
+    records.transition_locked(db.conn, [effect for effect, _ in held], EffectState.REJECTED, values)
+    _finish(db, [(effect, effect.state, delays.done_handlers) for effect, delays in held])
+
+
 def _after_rejection(db: AppConnection, effect: EffectView, *, has_done: bool) -> None:
     """Make sure that a ``done`` function, a waiting caller or an operator learns of a rejection."""
     caller_query = select(effect_causes.c.effect_id).where(

@@ -1,17 +1,21 @@
-"""Operator actions on effects. Each is audited and follows the effect's state machine."""
+"""Operator actions on effects. Each is audited and follows the effect's state machine.
+
+An action takes one page of effects, and changes them together. It is rejected unless all of them allow it.
+"""
 
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import NamedTuple
 from uuid import UUID
 
-from sqlalchemy import Connection, insert
+from sqlalchemy import insert
 
 from landed._internal.task_errors import ActionRejectedError
 from landed.db.connection import AppConnection
-from landed.db.tables import reconciliations
+from landed.db.lineage import read_restores
+from landed.db.tables import effects, reconciliations
 from landed.effects.rules.contracts import Contract
 from landed.effects.rules.states import TERMINAL, Certainty, EffectReason, EffectState, Method
 from landed.effects.rules.transitions import EffectTrigger, TransitionKind, decide, situation_of
@@ -21,12 +25,10 @@ from landed.effects.store.records import (
     EffectView,
     effect_queue,
     reconcile_queue,
-    try_transition,
     view,
 )
-from landed.ops.audit import Action, ActionResult, Details, perform
+from landed.ops.audit import Action, ActionResult, Details, perform, record_items
 from landed.worker.store import claims, incidents
-from landed.worker.transaction.sessions import Cause
 
 
 class EffectToChange(NamedTuple):
@@ -39,113 +41,122 @@ class EffectToChange(NamedTuple):
     """Its delays, and the ``done`` functions to run when it completes."""
 
 
-def retry(db: AppConnection, action: Action, target: EffectToChange) -> ActionResult:
-    """Send an effect that is known not to have been executed, as soon as possible."""
-    effect = view(db.conn, target.effect_id)
+Changes = dict[UUID, tuple[Details, Details]]
+"""The state of each effect before and after an action, by its id."""
+Locked = Sequence[tuple[EffectView, EffectToChange]]
+
+
+def retry(db: AppConnection, action: Action, *targets: EffectToChange) -> ActionResult:
+    """Send effects as soon as possible. They have one state, in which they were not executed."""
+    effect = view(db.conn, targets[0].effect_id)
     if effect is not None and effect.state is EffectState.REJECTED:
-        return repeat(db, action, target)
+        return repeat(db, action, *targets)
     if effect is None or effect.state is not EffectState.RETRY:
-        return requeue(db, action, target)
+        return requeue(db, action, *targets)
 
-    def work(effect: EffectView) -> tuple[Details, Details]:
-        claims.make_due(db, [effect.effect_id])
-        return _state_change(effect, effect.state)
+    def work(locked: Locked) -> Changes:
+        claims.make_due(db, _ids_of(locked))
+        return _describe(locked)
 
-    return _perform_on_effect(db, action, "effect.retry", target, work)
+    return _perform_on_effects(db, action, "effect.retry", targets, work)
 
 
-def requeue(db: AppConnection, action: Action, target: EffectToChange) -> ActionResult:
-    """Retry an effect (outgoing API call) that is no longer retried automatically.
+def requeue(db: AppConnection, action: Action, *targets: EffectToChange) -> ActionResult:
+    """Retry effects that are no longer retried automatically, and reset their retry counts."""
 
-    The effect's retry count is reset.
-    """
-
-    def work(effect: EffectView) -> tuple[Details, Details]:
-        transition = decide(EffectTrigger.REQUEUE, situation_of(effect.history, target.contract))
-        if transition.kind is not TransitionKind.MOVE:
-            raise _rejection(
-                effect,
-                "requeue",
-                "Only a parked effect (one whose automatic retries have stopped) can be retried "
-                "manually.",
-            )
-        if effect.is_contradicted:
-            raise _rejection(
-                effect,
-                "requeue",
-                "There is proof that it was executed, so a retry could execute it twice. "
-                "Run a lookup instead to get its outcome.",
-            )
-        _transition(
-            db.conn,
-            effect,
-            transition.to,
-            {"reason": None, "awaits_operator": False, "retry_budget_start": effect.attempt_no},
+    def work(locked: Locked) -> Changes:
+        to = _require_move(
+            locked,
+            EffectTrigger.REQUEUE,
+            "requeue",
+            "Only a parked effect (one whose automatic retries have stopped) can be retried "
+            "manually.",
         )
-        _make_due(db, effect, effect_queue(effect.api))
-        incidents.mark_retrying(db.conn, [effect.effect_id], action.action_id)
-        return _state_change(effect, transition.to)
+        for effect, _ in locked:
+            if effect.is_contradicted:
+                raise _rejection(
+                    effect,
+                    "requeue",
+                    "There is proof that it was executed, so a retry could execute it twice. "
+                    "Run a lookup instead to get its outcome.",
+                )
+        _transition(
+            db,
+            locked,
+            to,
+            reason=None,
+            awaits_operator=False,
+            retry_budget_start=effects.c.attempt_no,
+        )
+        entries = [
+            claims.QueueEntry(
+                effect.effect_id,
+                EFFECT,
+                effect_queue(effect.api),
+                effect.function,
+                after_us=0,
+                tenant=effect.tenant,
+            )
+            for effect, _ in locked
+        ]
+        claims.drop(db.conn, *_ids_of(locked))
+        claims.put(db, entries)
+        incidents.mark_retrying(db.conn, _ids_of(locked), action.action_id)
+        return _describe(locked, to)
 
-    return _perform_on_effect(db, action, "effect.requeue", target, work)
-
-
-def repeat(db: AppConnection, action: Action, target: EffectToChange) -> ActionResult:
-    """Enqueue a rejected effect (outgoing API call) again, as a copy with a new idempotency key."""
-
-    def work(effect: EffectView) -> tuple[Details, Details]:
-        locked = records.locked_view(db, effect.effect_id)
-        effect = effect if locked is None else locked[0]
-        if effect.is_cancel_requested or not (effect.is_held or effect.reason is None):
-            raise _rejection(effect, "retry", "It was cancelled, or its rejection was accepted.")
-        cause = Cause(kind="operator", id=str(action.action_id), since_us=effect.finished_at)
-        new_effect = records.repeat(db, effect, cause)
-        incidents.transfer(db.conn, effect.effect_id, new_effect.effect_id, action.action_id)
-        before, after = _state_change(effect, effect.state)
-        return before, {**after, "repeated_as": str(new_effect.effect_id)}
-
-    return _perform_on_effect(db, action, "effect.repeat", target, work)
-
-
-def accept(db: AppConnection, action: Action, target: EffectToChange) -> ActionResult:
-    """Make an unexpected rejection final, so that the effect's ``done`` functions receive it."""
-
-    def work(effect: EffectView) -> tuple[Details, Details]:
-        if not state_changes.end_hold(
-            db, effect, EffectReason.OPERATOR, target.delays.done_handlers
-        ):
-            raise _rejection(effect, "accept", "It no longer waits for a decision.")
-        _close_incidents(db, action, effect)
-        return _state_change(effect, effect.state)
-
-    return _perform_on_effect(db, action, "effect.accept", target, work)
+    return _perform_on_effects(db, action, "effect.requeue", targets, work)
 
 
-def give_up(db: AppConnection, action: Action, target: EffectToChange) -> ActionResult:
-    """Stop trying to find out whether an effect was executed.
+def repeat(db: AppConnection, action: Action, *targets: EffectToChange) -> ActionResult:
+    """Enqueue rejected effects again, as copies with new idempotency keys."""
 
-    The effect is not sent again and its incident is closed, but it is not recorded as failed.
+    def work(locked: Locked) -> Changes:
+        for effect, _ in locked:
+            if effect.is_cancel_requested or not (effect.is_held or effect.reason is None):
+                raise _rejection(
+                    effect, "retry", "It was cancelled, or its rejection was accepted."
+                )
+        copies = records.repeat(db, [effect for effect, _ in locked], action.action_id)
+        incidents.transfer(db.conn, copies, action.action_id)
+        return {
+            id: (before, {**after, "repeated_as": str(copies[id])})
+            for id, (before, after) in _describe(locked).items()
+        }
+
+    return _perform_on_effects(db, action, "effect.repeat", targets, work)
+
+
+def accept(db: AppConnection, action: Action, *targets: EffectToChange) -> ActionResult:
+    """Make unexpected rejections final, so that the effects' ``done`` functions receive them."""
+
+    def work(locked: Locked) -> Changes:
+        for effect, _ in locked:
+            if not effect.is_held:
+                raise _rejection(effect, "accept", "It no longer waits for a decision.")
+        state_changes.accept_held(db, [(effect, target.delays) for effect, target in locked])
+        _close_incidents(db, action, locked)
+        return _describe(locked)
+
+    return _perform_on_effects(db, action, "effect.accept", targets, work)
+
+
+def give_up(db: AppConnection, action: Action, *targets: EffectToChange) -> ActionResult:
+    """Stop trying to find out whether effects were executed.
+
+    They are not sent again and their incidents are closed, but they are not recorded as failed.
     """
 
-    def work(effect: EffectView) -> tuple[Details, Details]:
-        transition = decide(EffectTrigger.GIVEN_UP, situation_of(effect.history, target.contract))
-        if transition.kind is not TransitionKind.MOVE:
-            raise _rejection(
-                effect, "give up", "Only an effect with an unknown outcome can be given up."
-            )
-        values = {
-            "reason": EffectReason.GIVEN_UP.value,
-            **state_changes.terminal_values(db, None, Certainty.MANUAL),
-        }
-        _transition(db.conn, effect, transition.to, values)
-        _close_incidents(db, action, effect)
-        state_changes.after_move(db, effect, target.contract, transition.to, delays=target.delays)
-        return _state_change(effect, transition.to)
+    def work(locked: Locked) -> Changes:
+        explanation = "Only an effect with an unknown outcome can be given up."
+        to = _require_move(locked, EffectTrigger.GIVEN_UP, "give up", explanation)
+        _end(db, action, locked, to, EffectReason.GIVEN_UP, Certainty.MANUAL)
+        return _describe(locked, to)
 
-    return _perform_on_effect(db, action, "effect.give_up", target, work)
+    return _perform_on_effects(db, action, "effect.give_up", targets, work)
 
 
-def cancel(db: AppConnection, action: Action, target: EffectToChange) -> ActionResult:
-    """Cancel an effect (outgoing API call), unless the external API has already executed it.
+def cancel(db: AppConnection, action: Action, *targets: EffectToChange) -> ActionResult:
+    """Cancel effects, unless the external API has already executed them.
 
     An effect that is known not to have been executed is cancelled immediately. If its outcome is
     unknown, a worker first asks the API to reject any later request with the effect's idempotency
@@ -153,52 +164,52 @@ def cancel(db: AppConnection, action: Action, target: EffectToChange) -> ActionR
     executed that request.
     """
 
-    def work(effect: EffectView) -> tuple[Details, Details]:
-        rechecked_effect = restores.recheck(db, effect, target.contract, is_cancelling=True)
-        if rechecked_effect is not effect:
-            before, after = _state_change(effect, rechecked_effect.state)
-            return before, {**after, "is_cancel_requested": True}
-        transition = decide(EffectTrigger.CANCEL, situation_of(effect.history, target.contract))
-        if transition.kind is TransitionKind.MOVE:
-            values = {
-                "reason": EffectReason.OPERATOR.value,
-                **state_changes.terminal_values(db, None, Certainty.PROVEN),
-            }
-            _transition(db.conn, effect, transition.to, values)
-            _close_incidents(db, action, effect)
-            state_changes.after_move(
-                db, effect, target.contract, transition.to, delays=target.delays
-            )
-            return _state_change(effect, transition.to)
-        if effect.state is EffectState.UNKNOWN:
-            if target.contract.tombstone is None:
-                raise _rejection(
-                    effect,
-                    "cancel",
-                    (
-                        f"It may already have been executed, and {effect.api} does not "
-                        "support tombstones (blocking an idempotency key). Run a lookup "
-                        "(a status query to the provider) or resolve the effect manually."
-                    ),
-                )
-            _update_columns(db.conn, effect, is_cancel_requested=True)
-            _make_due(db, effect, reconcile_queue(effect.api))
-        elif transition.kind is TransitionKind.STAY:
-            _update_columns(db.conn, effect, is_cancel_requested=True)
-        else:
-            raise _rejection(
-                effect, "cancel", "Only an effect that was not executed can be cancelled."
-            )
-        before, after = _state_change(effect, effect.state)
-        return before, {**after, "is_cancel_requested": True}
+    def work(locked: Locked) -> Changes:
+        history = read_restores(db.conn)
+        changes: Changes = {}
+        unsent = []
+        for effect, target in locked:
+            current = effect
+            if restores.suspicion_of(effect, history) is not None:
+                current = restores.recheck(db, effect, target.contract, is_cancelling=True)
+            if current is effect:
+                kind = decide(
+                    EffectTrigger.CANCEL, situation_of(effect.history, target.contract)
+                ).kind
+                if kind is TransitionKind.MOVE:
+                    unsent.append((effect, target))
+                    continue
+                _request_cancellation(db, effect, target, kind)
+            changes |= _describe([(effect, target)], current.state, is_cancel_requested=True)
+        _end(db, action, unsent, EffectState.CANCELLED, EffectReason.OPERATOR, Certainty.PROVEN)
+        return changes | _describe(unsent, EffectState.CANCELLED)
 
-    return _perform_on_effect(db, action, "effect.cancel", target, work)
+    return _perform_on_effects(db, action, "effect.cancel", targets, work)
+
+
+def _request_cancellation(
+    db: AppConnection, effect: EffectView, target: EffectToChange, kind: TransitionKind
+) -> None:
+    if effect.state is EffectState.UNKNOWN:
+        if target.contract.tombstone is None:
+            raise _rejection(
+                effect,
+                "cancel",
+                f"It may already have been executed, and {effect.api} does not "
+                "support tombstones (blocking an idempotency key). Run a lookup "
+                "(a status query to the provider) or resolve the effect manually.",
+            )
+        _schedule_lookup(db, effect)
+    elif kind is not TransitionKind.STAY:
+        raise _rejection(effect, "cancel", "Only an effect that was not executed can be cancelled.")
+    _transition(db, [(effect, target)], effect.state, is_cancel_requested=True)
 
 
 def reconcile(db: AppConnection, action: Action, target: EffectToChange) -> ActionResult:
     """Schedule an immediate lookup that asks an external API whether it executed a call."""
 
-    def work(effect: EffectView) -> tuple[Details, Details]:
+    def work(locked: Locked) -> Changes:
+        ((effect, _),) = locked
         can_look_up = effect.state in (EffectState.UNKNOWN, EffectState.ACCEPTED) or (
             effect.state is EffectState.PARKED and effect.is_contradicted
         )
@@ -208,31 +219,30 @@ def reconcile(db: AppConnection, action: Action, target: EffectToChange) -> Acti
                 "reconcile",
                 "Only an effect with an unknown outcome can be looked up at the provider.",
             )
-        _make_due(db, effect, reconcile_queue(effect.api))
-        return _state_change(effect, effect.state)
+        _schedule_lookup(db, effect)
+        return _describe(locked)
 
-    return _perform_on_effect(db, action, "effect.reconcile", target, work)
+    return _perform_on_effects(db, action, "effect.reconcile", [target], work)
 
 
 def resolve_manually(
     db: AppConnection,
     action: Action,
-    target: EffectToChange,
-    *,
+    *targets: EffectToChange,
     has_acted: bool,
     evidence: str,
     result: bytes | None = None,
     approved_by: str | None = None,
 ) -> ActionResult:
-    """Record an operator's decision on whether an effect (outgoing API call) was executed.
+    """Record an operator's decision on whether effects were executed.
 
-    The effect's outcome must be unknown. An effect that is marked as not executed is not retried
+    Their outcomes must be unknown. An effect that is marked as not executed is not retried
     automatically.
 
     Args:
         has_acted: Whether the external API executed the call.
         evidence: The basis of the decision, such as a bank statement or a support ticket.
-        result: The call's result, if it is known.
+        result: The result of a single call, if it is known.
         approved_by: The name of a second operator who approved the decision, if any. It must
             differ from ``action.actor``.
     """
@@ -241,125 +251,148 @@ def resolve_manually(
             f"The approver must be someone other than the actor, but both are {approved_by!r}."
         )
 
-    def work(effect: EffectView) -> tuple[Details, Details]:
+    def work(locked: Locked) -> Changes:
         if not evidence.strip():
             raise _rejection(
-                effect,
+                locked[0][0],
                 "decide",
                 "The decision needs evidence, such as a bank statement or a support ticket.",
             )
         trigger = EffectTrigger.DECIDED_SUCCEEDED if has_acted else EffectTrigger.DECIDED_ABSENT
-        transition = decide(trigger, situation_of(effect.history, target.contract))
-        if transition.kind is not TransitionKind.MOVE:
-            raise _rejection(effect, "decide", "Only an unknown outcome can be resolved manually.")
-        values: dict[str, object] = {"first_unknown_attempt": None}
-        if transition.to in TERMINAL:
-            values |= {"reason": None}
-            values |= state_changes.terminal_values(db, result, Certainty.MANUAL)
+        to = _require_move(
+            locked, trigger, "decide", "Only an unknown outcome can be resolved manually."
+        )
+        _record_decisions(db, locked, to, evidence, has_acted=has_acted)
+        if to in TERMINAL:
+            _end(db, action, locked, to, None, Certainty.MANUAL, result=result)
         else:
-            values |= {
-                "reason": EffectReason.MARKED_FAILED.value,
-                "certainty": Certainty.MANUAL.value,
-                "key_known_since": None,
-            }
-        _transition(db.conn, effect, transition.to, values)
-        _record_decision(db, effect, transition.to, evidence, has_acted=has_acted)
-        _close_incidents(db, action, effect)
-        if transition.to in TERMINAL:
-            state_changes.after_move(
-                db, effect, target.contract, transition.to, delays=target.delays
-            )
-        else:
-            claims.drop(db.conn, effect.effect_id)
-            description = f"Marked as failed by {action.actor}: {action.reason}"
-            _open_incident(db, effect, EffectReason.MARKED_FAILED.value, description)
-        before, after = _state_change(effect, transition.to)
-        return before, {**after, "approved_by": approved_by}
+            _park_as_failed(db, action, locked, to)
+        return _describe(locked, to, approved_by=approved_by)
 
-    return _perform_on_effect(db, action, "effect.decide", target, work)
+    return _perform_on_effects(db, action, "effect.decide", targets, work)
 
 
-def _perform_on_effect(
+def _park_as_failed(db: AppConnection, action: Action, locked: Locked, to: EffectState) -> None:
+    """Park effects, each with an incident as a reminder that an operator must still retry or discard it."""
+    _transition(
+        db,
+        locked,
+        to,
+        first_unknown_attempt=None,
+        reason=EffectReason.MARKED_FAILED.value,
+        certainty=Certainty.MANUAL.value,
+        key_known_since=None,
+    )
+    _close_incidents(db, action, locked)
+    claims.drop(db.conn, *_ids_of(locked))
+    subject_ids = list(map(str, _ids_of(locked)))
+    reminder = incidents.NewIncident(
+        kind=EffectReason.MARKED_FAILED.value,
+        subject_kind=EFFECT,
+        subject_id=subject_ids[0],
+        severity="warning",
+        description=f"Marked as failed by {action.actor}: {action.reason}",
+        is_known=True,  # the operator's own action needs no alert
+    )
+    incidents.open_incidents(db, reminder, subject_ids)
+
+
+def _perform_on_effects(
     db: AppConnection,
     action: Action,
     verb: str,
-    target: EffectToChange,
-    work: Callable[[EffectView], tuple[Details, Details]],
+    targets: Sequence[EffectToChange],
+    work: Callable[[Locked], Changes],
 ) -> ActionResult:
-    def on_effect() -> tuple[Details, Details]:
-        effect = view(db.conn, target.effect_id)
-        if effect is None:
-            raise ActionRejectedError(f"There is no effect {target.effect_id}.")
-        return work(effect)
+    """Lock and change effects, and audit each. The first one's record has the action's id, and is returned."""
+    ids = [target.effect_id for target in targets]
 
-    return perform(db, action, verb, f"{EFFECT}/{target.effect_id}", on_effect)
+    def on_effects() -> tuple[Details, Details]:
+        by_id = {effect.effect_id: effect for effect in records.locked_views(db, ids)}
+        if missing := set(ids) - by_id.keys():
+            raise ActionRejectedError(f"There is no effect {min(missing)}.")
+        changes = work([(by_id[target.effect_id], target) for target in targets])
+        record_items(db, action, verb, {f"{EFFECT}/{id}": changes[id] for id in ids[1:]})
+        return changes[ids[0]]
+
+    return perform(db, action, verb, f"{EFFECT}/{ids[0]}", on_effects)
 
 
-def _transition(
-    conn: Connection, effect: EffectView, to: EffectState, values: dict[str, object]
+def _require_move(
+    locked: Locked, trigger: EffectTrigger, verb: str, explanation: str
+) -> EffectState:
+    """Return the state to which an operator's trigger moves the effects, or reject the action."""
+    states = set()
+    for effect, target in locked:
+        transition = decide(trigger, situation_of(effect.history, target.contract))
+        if transition.kind is not TransitionKind.MOVE:
+            raise _rejection(effect, verb, explanation)
+        states.add(transition.to)
+    (to,) = states
+    return to
+
+
+def _transition(db: AppConnection, locked: Locked, to: EffectState, **values: object) -> None:
+    records.transition_locked(db.conn, [effect for effect, _ in locked], to, values)
+
+
+def _end(
+    db: AppConnection,
+    action: Action,
+    locked: Locked,
+    to: EffectState,
+    reason: EffectReason | None,
+    certainty: Certainty,
+    *,
+    result: bytes | None = None,
 ) -> None:
-    if not try_transition(conn, effect, to, values):
-        raise ActionRejectedError(
-            f"Effect {effect.effect_id} was {effect.state.value} and has changed since it was "
-            "read, so the action was not applied. Review it again."
-        )
+    """Give effects their final state, and enqueue their ``done`` functions."""
+    values = state_changes.terminal_values(db, result, certainty)
+    _transition(db, locked, to, reason=reason and reason.value, **values)
+    _close_incidents(db, action, locked)
+    moves = [
+        state_changes.StateChange(effect, target.contract, to, target.delays)
+        for effect, target in locked
+    ]
+    state_changes.after_moves(db, moves)
 
 
-def _update_columns(conn: Connection, effect: EffectView, **values: object) -> None:
-    """Update columns of an effect's row without changing its state.
-
-    Raises ``ActionRejectedError`` if the effect has changed since it was read.
-    """
-    _transition(conn, effect, effect.state, values)
+def _schedule_lookup(db: AppConnection, effect: EffectView) -> None:
+    claims.move(db, effect.effect_id, queue=reconcile_queue(effect.api), delay_us=0)
 
 
-def _make_due(db: AppConnection, effect: EffectView, queue: str) -> None:
-    claims.move(db, effect.effect_id, queue=queue, delay_us=0)
+def _close_incidents(db: AppConnection, action: Action, locked: Locked) -> None:
+    incidents.close_subjects(db, _ids_of(locked), by=action.actor, note=action.reason)
 
 
-def _close_incidents(db: AppConnection, action: Action, effect: EffectView) -> None:
-    incidents.close_subject(db, subject_id=effect.effect_id, by=action.actor, note=action.reason)
-
-
-def _open_incident(db: AppConnection, effect: EffectView, kind: str, note: str) -> None:
-    """Open an incident as a reminder that an operator must still decide about this effect.
-
-    No alert is sent, because the operator's own action caused it.
-    """
-    incidents.open_incident(
-        db,
-        incidents.NewIncident(
-            kind=kind,
-            subject_kind=EFFECT,
-            subject_id=str(effect.effect_id),
-            severity="warning",
-            owner="installation",
-            description=note,
-            is_known=True,
-        ),
-    )
-
-
-def _record_decision(
-    db: AppConnection, effect: EffectView, to: EffectState, evidence: str, *, has_acted: bool
+def _record_decisions(
+    db: AppConnection, locked: Locked, to: EffectState, evidence: str, *, has_acted: bool
 ) -> None:
-    db.conn.execute(
-        insert(reconciliations).values(
-            reconciliation_id=db.new_id(),
-            effect_id=effect.effect_id,
-            checked_at=db.now,
-            method=Method.OPERATOR.value,
-            result="present" if has_acted else "absent",
-            finality="none",
-            evidence_digest=hashlib.sha256(evidence.encode()).digest(),
-            evidence=evidence[:2000],
-            decision=to.value,
-        )
+    statement = insert(reconciliations).values(
+        checked_at=db.now,
+        method=Method.OPERATOR.value,
+        result="present" if has_acted else "absent",
+        finality="none",
+        evidence_digest=hashlib.sha256(evidence.encode()).digest(),
+        evidence=evidence[:2000],
+        decision=to.value,
     )
+    rows = [{"reconciliation_id": db.new_id(), "effect_id": id} for id in _ids_of(locked)]
+    db.conn.execute(statement, rows)
 
 
-def _state_change(effect: EffectView, to: EffectState) -> tuple[Details, Details]:
-    return {"state": effect.state.value}, {"state": to.value}
+def _ids_of(locked: Locked) -> list[UUID]:
+    return [effect.effect_id for effect, _ in locked]
+
+
+def _describe(locked: Locked, to: EffectState | None = None, **details: object) -> Changes:
+    return {
+        effect.effect_id: (
+            {"state": effect.state.value},
+            {"state": (to or effect.state).value, **details},
+        )
+        for effect, _ in locked
+    }
 
 
 def _rejection(effect: EffectView, verb: str, explanation: str) -> ActionRejectedError:

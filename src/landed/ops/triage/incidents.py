@@ -44,7 +44,7 @@ from landed.effects.store.records import EFFECT, reconcile_queue
 from landed.inbox.receipts import RECEIPT
 from landed.ops.audit import details_of
 from landed.ops.timeline import TimelineEntry, find_related, find_subjects, load_timelines
-from landed.ops.triage import unknown_requests
+from landed.ops.triage import bulk, unknown_requests
 from landed.ops.triage.incident_text import (
     KIND_OF,
     PAST_TENSE,
@@ -802,7 +802,9 @@ def _progress(last: Decision | None, *, running: int, decided: int, size: int) -
         return {"note": _FAILED_AGAIN if failed else {"text": text, "tone": "good"}}
     if running:
         total = max(last.of, decided)
-        return {"progress": {"done": total - decided, "of": total, "failed": failed}}
+        # The later pages of a large incident may not have been retried yet.
+        done = max(total - size, 0) if last.of > bulk.PAGE else total - decided
+        return {"progress": {"done": done, "of": total, "failed": failed}}
     return {"note": _FAILED_AGAIN} if failed else {}
 
 

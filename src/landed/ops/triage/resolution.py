@@ -2,31 +2,35 @@
 
 A resolution commits atomically with its audit record. A retried request returns its first result.
 If two operators resolve an incident concurrently, the first one wins and the second gets an error.
+
+In a large incident, that is true of each page of subjects. ``decide`` commits the first, and ``PagedResolution`` the others.
 """
 
 from __future__ import annotations
 
 import inspect
 import json
+from collections import defaultdict
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
-from typing import Any, Final
+from typing import Any, Final, NamedTuple, cast
 from uuid import NAMESPACE_URL, UUID, uuid5
 
-from sqlalchemy import Connection, RowMapping, select
+import msgspec
+from sqlalchemy import ColumnElement, Connection, RowMapping, Select, func, select, tuple_
 
 from landed._internal.fingerprint import parse_json
 from landed._internal.process import on_thread
 from landed._internal.task_errors import ActionRejectedError
-from landed.db.connection import AppConnection, is_postgres
+from landed.db.connection import AppConnection
 from landed.db.tables import audit_log, incidents, receipts
 from landed.effects.call.client import RESULT_BYTES_MAX
 from landed.effects.registry import effects_of
 from landed.effects.rules.states import EffectState
 from landed.effects.store import records
 from landed.effects.store.next_step import UNRESOLVED, actions_of
-from landed.effects.store.records import EffectView, view
+from landed.effects.store.records import EffectView
 from landed.effects.store.state_changes import Delays
 from landed.idempotency import records as key_records
 from landed.idempotency.records import StoredResponse
@@ -38,16 +42,25 @@ from landed.ops import pauses
 from landed.ops.audit import (
     Action,
     Details,
+    find,
     find_same,
     perform,
+    record_items,
     reject_quarantine,
     release_quarantine,
 )
 from landed.ops.timeline import find_subjects, tenants_of
-from landed.ops.triage import effect_actions, unknown_requests
+from landed.ops.triage import bulk, effect_actions, unknown_requests
 from landed.ops.triage.effect_actions import EffectToChange
 from landed.ops.triage.incident_text import PAST_TENSE, format_iso_time, past_tense
-from landed.ops.triage.incidents import VERB, ExternalIncidents, IncidentList, Json, covers_unseen
+from landed.ops.triage.incidents import (
+    VERB,
+    Decision,
+    ExternalIncidents,
+    IncidentList,
+    Json,
+    covers_unseen,
+)
 from landed.outbox.sinks import Delivered, OutgoingMessage, SendResult
 from landed.worker.definitions.registry import Registry
 from landed.worker.runtime import Runtime
@@ -64,6 +77,7 @@ from landed.worker.store.pauses import parse_scope
 
 # --- Resolving an incident
 
+_POSITION: Final = (incidents.c.opened_at, incidents.c.incident_id)
 WHY_CHARS_MIN: Final = 3
 REASON_MISSING: Final = "Enter a short reason. It is stored in the audit log with your name."
 
@@ -111,7 +125,8 @@ def decide(
 ) -> Json:
     """Apply an operator's resolution to an incident, and return the incident's updated JSON.
 
-    The JSON has the key ``ended`` if the incident is now closed.
+    The JSON has the key ``ended`` if the incident is now closed. It has the key ``left`` if the subjects did
+    not fit into one page. The caller then commits, and continues with a ``PagedResolution``.
 
     Args:
         db: A connection in a durable transaction.
@@ -126,55 +141,66 @@ def decide(
         RetryTransactionError: The same request ran concurrently. Retry the transaction.
     """
     action_id = _action_id(request.actor, request.key)
+    # The second statement sees a row that replaced the one whose lock the first waited for.
+    rows = _lock_first_page(db.conn, id, request) or _lock_first_page(db.conn, id, request)
     record = find_same(db.conn, action_id, VERB + request.action, VERB + id)
     if record is not None and not record["after"]:
         raise ActionRejectedError(
             "This resolution was already applied, and its record has been erased."
         )
     if record is not None:
-        stored: Json = json.loads(record["after"])["entry"]
-        return stored
-    # The second statement sees a row that replaced the one whose lock the first waited for.
-    rows = _lock_rows(db.conn, id) or _lock_rows(db.conn, id)
+        return cast("Json", json.loads(record["after"])["entry"])
     incident_list = IncidentList(db, external)
     entry = incident_list.get_open(id)
     if entry is None or request.action not in {option["action"] for option in entry["actions"]}:
         raise ActionRejectedError(_conflict_message(incident_list, id, request))
-    option = next(option for option in entry["actions"] if option["action"] == request.action)
-    if option.get("prompt") and len(request.reason) < WHY_CHARS_MIN:
-        raise ReasonMissingError(f"{option.get('confirmation', '')} {REASON_MISSING}".lstrip())
-    _check_approval(request, is_needed=bool(option.get("needs_approver")))
-    if request.expected_count not in (None, entry["count"]):
-        raise ActionRejectedError(
-            f"The incident now affects {entry['count']} items, not {request.expected_count}. "
-            "Review it again."
-        )
+    option = _check_request(request, entry)
     # A confirmed retry of an unknown outcome is the decision that it failed, and a new attempt.
     decision = replace(request, action="mark-failed") if "confirmation" in option else request
-    subject_rows = _filter_by_subject(db.conn, rows, request.subject)
-    allowed_rows = _filter_allowed(db, subject_rows, request)
-    selected_rows = _select_rows(allowed_rows, decision)
-    if rows and not selected_rows:  # all subjects are already being retried
+    scope = _limit_to_seen(db, id, rows, decision, incident_list.now_us)
+    if scope.has_rows and not rows:  # all subjects are already being retried
         raise ActionRejectedError(_conflict_message(incident_list, id, request))
-    value = _parse_result(request, len({row["subject_id"] for row in selected_rows}))
+    selected_rows = _filter_allowed(db, scope.page, request.action)
+    if rows and not selected_rows and not scope.left:
+        raise ActionRejectedError(
+            f"{request.action} does not apply to it any more. Review the incident again."
+        )
+    if request.action == "retry-first":
+        selected_rows = selected_rows[:1]
+    value = _parse_result(request, len({row["subject_id"] for row in selected_rows}) + scope.left)
     response = _build_response(request.status, value) if request.action == "respond" else None
     action = Action(
         action_id=action_id,
         actor=request.actor,
         reason=request.reason or PAST_TENSE[request.action],
     )
-    after: dict[str, Any] = {}
-    counts = _count_left_out(allowed_rows, selected_rows, request)
+    resolver = _Resolver(
+        registry, action, request.approver, value, response, is_paged=scope.left > 0
+    )
 
     def work() -> tuple[Details, Details]:
+        after: Json = {}
+        applied = 0
         if external is not None and entry["kind"] == "device":
             external.decide(id, request.action, action.reason)
-        elif entry["kind"] == unknown_requests.KIND:
-            after["requests"] = _resolve_requests(db, action, selected_rows, response)
-            after["status"] = response and response.status_code
+        elif request.action == "resume":
+            pauses.resume(db, action.for_item(id), Registry(), *parse_scope(id))
         else:
-            _Resolver(db, registry, action, request.approver, value).apply(
-                id, selected_rows, decision.action
+            applied = resolver.apply(db, selected_rows, decision.action)
+        if entry["kind"] == unknown_requests.KIND:
+            after["requests"] = [row["subject_id"] for row in selected_rows]
+            after["status"] = response and response.status_code
+        counts = {"applied": applied, "left_out": scope.left_out} if scope.left_out else {}
+        if scope.left:
+            start = bulk.Progress(
+                left=scope.left,
+                applied=applied,
+                skipped=len(rows) - applied,
+                last=_position_of(rows[-1]),
+            )
+            counts |= start.to_json()
+            after["rest"] = msgspec.to_builtins(
+                _Rest(decision.action, rows[0]["subject_kind"], scope.until_us, start)
             )
         current = _format_after_resolution(IncidentList(db, external), id, entry, request)
         # Errors and details may quote a payload, and the audit log is not encrypted.
@@ -184,11 +210,85 @@ def decide(
             after["approved_by"] = request.approver
         if "confirmation" in option:
             after["confirmed"] = option["confirmation"]
-        return {**info, "of": max(1, len(selected_rows))}, after
+        return {**info, "of": max(1, len(selected_rows) + scope.left)}, after
 
-    perform(db, action, VERB + request.action, VERB + id, work)
-    result: Json = after["entry"]
-    return result
+    return cast("Json", perform(db, action, VERB + request.action, VERB + id, work).after["entry"])
+
+
+def _check_request(request: ResolutionRequest, entry: Json) -> Json:
+    """Validate a request against the incident's JSON, and return the option that it has chosen."""
+    option: Json = next(option for option in entry["actions"] if option["action"] == request.action)
+    if option.get("prompt") and len(request.reason) < WHY_CHARS_MIN:
+        raise ReasonMissingError(f"{option.get('confirmation', '')} {REASON_MISSING}".lstrip())
+    _check_approval(request, is_needed=bool(option.get("needs_approver")))
+    if request.expected_count not in (None, entry["count"]):
+        raise ActionRejectedError(
+            f"The incident now affects {entry['count']} items, not {request.expected_count}. "
+            "Review it again."
+        )
+    return option
+
+
+class _Rest(msgspec.Struct, frozen=True):
+    """The part of a resolution's audit record that describes the subjects beyond its first page."""
+
+    verb: str
+    subject_kind: str
+    until_us: int
+    start: bulk.Progress
+
+
+class PagedResolution:
+    """The rest of a resolution that ``decide`` has begun.
+
+    It is read from the audit record, so a repeated request cannot change what was decided.
+    """
+
+    def __init__(self, conn: Connection, registry: Registry | None, actor: str, key: str) -> None:
+        record = find(conn, _action_id(actor, key))
+        assert record is not None, "audit records are never deleted"
+        after = json.loads(record["after"])
+        rest = msgspec.convert(after["rest"], _Rest)
+        self._id = record["subject"].removeprefix(VERB)
+        self._entry = after["entry"] | json.loads(record["before"])
+        self._request = ResolutionRequest(
+            action=record["action"].removeprefix(VERB),
+            reason=Decision.read(record).to_json()["reason"],
+            actor=actor,
+            key=key,
+            seen_us=rest.until_us,
+        )
+        action = Action(action_id=record["action_id"], actor=actor, reason=record["reason"])
+        response = StoredResponse(after["status"]) if after.get("status") else None
+        resolver = _Resolver(
+            registry, action, after.get("approved_by"), None, response, is_paged=True
+        )
+
+        def change(db: AppConnection, ids: list[UUID]) -> int:
+            # The conditions are checked here, so that the planner can only use the primary key.
+            rows = [
+                row
+                for row in _lock_rows(db.conn, incidents.c.incident_id.in_(ids))
+                if (row["state"], row["cause"]) == ("open", self._id)
+                and row["opened_at"] <= rest.until_us
+            ]
+            return resolver.apply(db, _filter_allowed(db, rows, self._request.action), rest.verb)
+
+        self.pages = bulk.BulkAction(
+            action=action,
+            start=rest.start,
+            subjects=_select_positions(self._id, rest.until_us).subquery(),
+            change=change,
+            may_grow=covers_unseen(rest.subject_kind, rest.verb),
+        )
+
+    def format_result(self, db: AppConnection, progress: bulk.Progress) -> Json:
+        """Return the incident's JSON after the last page, as ``decide`` does for a small incident."""
+        current = _format_after_resolution(IncidentList(db), self._id, self._entry, self._request)
+        if "left_out" in self._entry:
+            current["left_out"] = self._entry["left_out"]
+        current.pop("of", None)
+        return {**current, "error": None, "details": [], **progress.to_json()}
 
 
 def find_decision(conn: Connection, actor: str, key: str) -> tuple[str, Json] | None:
@@ -262,22 +362,8 @@ def _build_response(status: int | None, body: bytes | None) -> StoredResponse:
     return StoredResponse(status, body, [("content-type", "application/json")])
 
 
-def _resolve_requests(
-    db: AppConnection, action: Action, rows: Sequence[RowMapping], response: StoredResponse | None
-) -> list[str]:
-    """Store the response for locked keys, or release them if there is none. Return their ids."""
-    ids = [row["subject_id"] for row in rows]
-    for digest in map(bytes.fromhex, ids):
-        if response is None:
-            key_records.release(db.conn, digest)
-        else:
-            key_records.resolve(db.conn, digest, response)
-    close_subjects(db, ids, by=action.actor, note=action.reason)
-    return ids
-
-
 def _filter_allowed(
-    db: AppConnection, rows: Sequence[RowMapping], request: ResolutionRequest
+    db: AppConnection, rows: Sequence[RowMapping], action: str
 ) -> Sequence[RowMapping]:
     """Leave out the subjects that do not allow the action, such as a request that has since responded."""
     ids = [row["subject_id"] for row in rows]
@@ -285,81 +371,93 @@ def _filter_allowed(
     if kind == unknown_requests.REQUEST:
         allowed = set(unknown_requests.load(db.conn, ids, is_locking=True))
     elif kind == records.EFFECT:
-        verb = request.action.removesuffix("-first")
+        verb = action.removesuffix("-first")
         now_us = db.now_us()
-        effects = records.views(db.conn, list(map(UUID, ids)))
+        effects = records.locked_views(db, list(map(UUID, ids)))
         allowed = {
             str(effect.effect_id) for effect in effects if verb in actions_of(effect, now_us)
         }
     else:
         return rows
-    allowed_rows = [row for row in rows if row["subject_id"] in allowed]
-    if not allowed_rows:
-        raise ActionRejectedError(
-            f"{request.action} does not apply to it any more. Review the incident again."
-        )
-    return allowed_rows
+    return [row for row in rows if row["subject_id"] in allowed]
 
 
-def _filter_by_subject(
-    conn: Connection, rows: Sequence[RowMapping], subject: str | None
-) -> Sequence[RowMapping]:
-    """Filter an incident's rows to those about one business key, such as ``order/77``.
-
-    An incident has one row per affected event, effect or job. If ``subject`` is ``None``, all rows
-    are returned.
-    """
+def _lock_first_page(conn: Connection, id: str, request: ResolutionRequest) -> Sequence[RowMapping]:
+    """Lock and return an incident's oldest undecided rows, or those of the request's ``subject``."""
+    is_undecided = IS_OPEN, belongs_to(id), incidents.c.state == "open"
+    subject = request.subject
     if subject is None:
-        return rows
+        return _lock_rows(conn, *is_undecided, limit=bulk.PAGE)
     ids = list(find_subjects(conn, subject))
     handlers = select(tasks.all_tasks.c.task_id).where(tasks.all_tasks.c.cause_id.in_(ids))
     subject_ids = {str(id) for id in (*ids, *conn.scalars(handlers))}
-    subject_rows = [row for row in rows if row["subject_id"] in subject_ids]
-    tenants = set(tenants_of(conn, [UUID(row["subject_id"]) for row in subject_rows]).values())
+    rows = _lock_rows(conn, IS_OPEN, belongs_to(id), incidents.c.subject_id.in_(subject_ids))
+    tenants = set(tenants_of(conn, [UUID(row["subject_id"]) for row in rows]).values())
     if len(tenants) > 1:
         raise ActionRejectedError(
             f"{subject} exists in several tenants. Name one, as in {max(filter(None, tenants))}:{subject}."
         )
-    return subject_rows
+    return [row for row in rows if row["state"] == "open"]
 
 
-def _lock_rows(conn: Connection, id: str) -> Sequence[RowMapping]:
-    """Lock and return an incident's unresolved rows, one per affected event, effect or job.
+def _lock_rows(
+    conn: Connection, *conditions: ColumnElement[bool], limit: int | None = None
+) -> Sequence[RowMapping]:
+    """Lock and return rows of incidents, oldest first, so that no two operators resolve the same one."""
+    query = select(incidents).where(*conditions).order_by(*_POSITION).limit(limit)
+    return conn.execute(query.with_for_update()).mappings().all()
 
-    The lock keeps two operators from resolving the incident at the same time.
-    """
-    query = (
-        select(incidents)
-        .where(IS_OPEN, belongs_to(id))
-        .order_by(incidents.c.opened_at, incidents.c.incident_id)
+
+def _select_positions(id: str, until_us: int) -> Select[Any]:
+    return select(*_POSITION).where(IS_OPEN, belongs_to(id), incidents.c.opened_at <= until_us)
+
+
+def _position_of(row: RowMapping) -> tuple[int, UUID]:
+    return row["opened_at"], row["incident_id"]
+
+
+class _Scope(NamedTuple):
+    """The rows of an incident that a resolution applies to."""
+
+    page: Sequence[RowMapping]
+    until_us: int
+    """Rows that joined later are left out."""
+    left: int
+    """The number of rows for later pages."""
+    left_out: int
+    has_rows: bool
+    """Whether the incident is a stored one."""
+
+
+def _limit_to_seen(
+    db: AppConnection, id: str, rows: Sequence[RowMapping], request: ResolutionRequest, now_us: int
+) -> _Scope:
+    """Limit a resolution to the rows that the operator has seen. ``rows`` are the locked first page."""
+    is_member = IS_OPEN, belongs_to(id)
+    if not rows:
+        has_rows = db.conn.scalar(select(select(incidents).where(*is_member).exists()))
+        return _Scope([], now_us, 0, 0, bool(has_rows))
+    is_unlimited = covers_unseen(rows[0]["subject_kind"], request.action)
+    latest_us = max(now_us, rows[-1]["opened_at"])
+    until_us = latest_us if is_unlimited else min(request.seen_us, latest_us)
+    page = [row for row in rows if row["opened_at"] <= until_us]
+    is_seen = incidents.c.opened_at <= until_us
+    counts = select(
+        func.count().filter(is_seen),
+        func.count().filter(is_seen, tuple_(*_POSITION) > _position_of(rows[-1])),
+        func.count().filter(~is_seen),
     )
-    if is_postgres(conn.dialect):
-        query = query.with_for_update()
-    return conn.execute(query).mappings().all()
-
-
-def _select_rows(rows: Sequence[RowMapping], request: ResolutionRequest) -> Sequence[RowMapping]:
-    """Select the rows of an incident, one per affected item, that an operator's action applies to.
-
-    Those are the rows that the operator has seen. ``retry-first`` selects only the oldest of them.
-    """
-    selected_rows = [row for row in rows if row["state"] == "open"]
-    if selected_rows and not covers_unseen(rows[0]["subject_kind"], request.action):
-        selected_rows = [row for row in selected_rows if row["opened_at"] <= request.seen_us]
-        seen_ids = {row["subject_id"] for row in rows if row["opened_at"] <= request.seen_us}
-        if not selected_rows or len(seen_ids) > (request.seen_count or len(seen_ids)):
-            raise ActionRejectedError("The incident has changed since you saw it. Review it again.")
-    return selected_rows[:1] if request.action == "retry-first" else selected_rows
-
-
-def _count_left_out(
-    rows: Sequence[RowMapping], selected_rows: Sequence[RowMapping], request: ResolutionRequest
-) -> Json:
-    """Return the fields of a result that say how many subjects joined too late for the action, if any did."""
-    if not rows or covers_unseen(rows[0]["subject_kind"], request.action):
-        return {}
-    left_out = sum(row["opened_at"] > request.seen_us for row in rows)
-    return {"applied": len(selected_rows), "left_out": left_out} if left_out else {}
+    if request.subject is None:
+        seen, left, left_out = db.conn.execute(counts.where(*is_member)).one()
+    else:
+        seen, left, left_out = len(page), 0, len(rows) - len(page)
+    if rows[0]["cause"] == rows[0]["subject_id"]:  # one subject, with a row for each kind
+        seen = 1
+    if not is_unlimited and (not page or seen > (request.seen_count or seen)):
+        raise ActionRejectedError(bulk.CHANGED)
+    if len(rows) < bulk.PAGE or request.action == "retry-first":
+        left = 0
+    return _Scope(page, until_us, left, 0 if is_unlimited else left_out, has_rows=True)
 
 
 def _conflict_message(incident_list: IncidentList, id: str, request: ResolutionRequest) -> str:
@@ -399,100 +497,134 @@ def _format_after_resolution(
     return {**current, "timeline": None}
 
 
-def effect_target(
-    conn: Connection, registry: Registry | None, effect: EffectView
-) -> EffectToChange:
-    """Return an effect with the contract and the ``done`` callbacks that an operator action needs.
+def effect_targets(
+    conn: Connection, registry: Registry | None, effects: Sequence[EffectView]
+) -> list[EffectToChange]:
+    """Return effects with the contracts and the ``done`` callbacks that an operator action needs.
 
     Raises:
         ActionRejectedError: The application is not loaded.
     """
-    contract = records.load(conn, effect.contract_digest)
-    if contract is None or registry is None:
-        raise ActionRejectedError(
-            "This resolution needs your application, to run the effect's `done` "
-            "callbacks. Pass --app MODULE:APP."
+    digests = {effect.contract_digest for effect in effects}
+    contracts = {digest: records.load(conn, digest) for digest in digests}
+    targets = []
+    for effect in effects:
+        contract = contracts[effect.contract_digest]
+        if contract is None or registry is None:
+            raise ActionRejectedError(
+                "This resolution needs your application, to run the effect's `done` "
+                "callbacks. Pass --app MODULE:APP."
+            )
+        definition = effects_of(registry).definitions.get((effect.api, effect.function))
+        done_handlers = () if definition is None else tuple(sorted(definition.done_handlers))
+        targets.append(
+            EffectToChange(effect.effect_id, contract, Delays(done_handlers=done_handlers))
         )
-    definition = effects_of(registry).definitions.get((effect.api, effect.function))
-    done_handlers = () if definition is None else tuple(sorted(definition.done_handlers))
-    return EffectToChange(effect.effect_id, contract, Delays(done_handlers=done_handlers))
+    return targets
 
 
 class _Resolver:
-    """A helper that applies an operator's resolution to each item that an incident affects."""
+    """A helper that applies an operator's resolution to one page of an incident's subjects.
+
+    It rejects a resolution that changes no subject, unless ``is_paged`` says that there are other pages.
+    """
 
     def __init__(
         self,
-        db: AppConnection,
         registry: Registry | None,
         action: Action,
         approver: str | None,
         result: bytes | None,
+        response: StoredResponse | None,
+        *,
+        is_paged: bool,
     ) -> None:
-        self._result = result
-        self._approver = approver
-        self._db = db
         self._registry = registry
         self._action = action
+        self._approver = approver
+        self._result = result
+        self._response = response
+        self._is_paged = is_paged
 
-    def apply(self, id: str, rows: Sequence[RowMapping], verb: str) -> None:
-        """Apply the action ``verb``, such as ``retry``, to each given row of an incident."""
-        if verb == "acknowledge":
-            self._close([row["subject_id"] for row in rows])
-        elif not rows or rows[0]["subject_kind"] == "queue":
-            pauses.resume(self._db, self._item_action(id), Registry(), *parse_scope(id))
-        else:
-            ids = [UUID(row["subject_id"]) for row in rows]
-            resolvers = {
-                "task": self._resolve_tasks,
-                "effect": self._resolve_effects,
-                "receipt": self._resolve_events,
+    def apply(self, db: AppConnection, rows: Sequence[RowMapping], verb: str) -> int:
+        """Apply the action ``verb``, such as ``retry``, to locked rows. Return how many subjects changed."""
+        subject_ids = list(dict.fromkeys(row["subject_id"] for row in rows))
+        if not rows or verb == "acknowledge":
+            self._close(db, subject_ids)
+            return len(subject_ids)
+        if rows[0]["subject_kind"] == unknown_requests.REQUEST:
+            return self._resolve_requests(db, subject_ids)
+        resolvers = {
+            "task": self._resolve_tasks,
+            "effect": self._resolve_effects,
+            "receipt": self._resolve_events,
+        }
+        ids = list(map(UUID, subject_ids))
+        count = resolvers[rows[0]["subject_kind"]](db, ids, verb)
+        if verb == "mark-failed":
+            # They move to a new incident. Otherwise the other effects of this one would have no
+            # buttons until these have run.
+            regroup(db.conn, ids, cause_digest(verb, rows[0]["cause"]))
+        return count
+
+    def _close(self, db: AppConnection, subject_ids: Sequence[str | UUID]) -> None:
+        close_subjects(db, subject_ids, by=self._action.actor, note=self._action.reason)
+
+    def _resolve_requests(self, db: AppConnection, ids: Sequence[str]) -> int:
+        """Store the response for locked keys, or release them if there is none."""
+        for digest in map(bytes.fromhex, ids):
+            if self._response is None:
+                key_records.release(db.conn, digest)
+            else:
+                key_records.resolve(db.conn, digest, self._response)
+        self._close(db, ids)
+        if self._is_paged:  # the resolution's own record lists only its first page
+            changes: dict[str, tuple[Details, Details]] = {
+                f"{unknown_requests.REQUEST}/{id}": ({}, {}) for id in ids
             }
-            resolve = resolvers[rows[0]["subject_kind"]]
-            resolve(ids, verb)
-            if verb == "mark-failed":
-                # They move to a new incident. Otherwise the other effects of this one would have no
-                # buttons until these have run.
-                regroup(self._db.conn, ids, cause_digest(verb, rows[0]["cause"]))
+            record_items(db, self._action, "request.resolve", changes)
+        return len(ids)
 
-    def _close(self, subject_ids: Sequence[str | UUID]) -> None:
-        close_subjects(self._db, subject_ids, by=self._action.actor, note=self._action.reason)
-
-    def _resolve_tasks(self, ids: Sequence[UUID], verb: str) -> None:
+    def _resolve_tasks(self, db: AppConnection, ids: list[UUID], verb: str) -> int:
         # A task that is still being retried may run until its timeout, and then needs its incident's
         # row, which is locked here. It stays in the incident.
-        ids = tasks.lock_idle(self._db.conn, ids)
-        if not ids:
+        ids = tasks.lock_idle(db.conn, ids)
+        if not ids and not self._is_paged:
             raise ActionRejectedError("It is running. Try again when this attempt has ended.")
         if verb == "discard":
             why = f"Discarded by {self._action.actor}: {self._action.reason}"
-            tasks.cancel(self._db, ids, why=why)
-            self._close(ids)
+            tasks.cancel(db, ids, why=why)
+            self._close(db, ids)
         else:
-            tasks.retry(self._db, ids)
-            mark_retrying(self._db.conn, ids, self._action.action_id)
+            tasks.retry(db, ids)
+            mark_retrying(db.conn, ids, self._action.action_id)
+        return len(ids)
 
-    def _resolve_effects(self, ids: Sequence[UUID], verb: str) -> None:
-        for id in dict.fromkeys(ids):
-            effect = view(self._db.conn, id)
-            assert effect is not None, "an effect with an open incident is never deleted"
-            self._resolve_effect(effect, verb)
-
-    def _resolve_effect(self, effect: EffectView, verb: str) -> None:
-        target = effect_target(self._db.conn, self._registry, effect)
-        is_unknown = effect.state in UNRESOLVED
-        if is_unknown and verb == "discard":
-            effect_actions.give_up(
-                self._db, self._item_action(f"{effect.effect_id}/{verb}"), target
+    def _resolve_effects(self, db: AppConnection, ids: list[UUID], verb: str) -> int:
+        by_state = defaultdict(list)
+        for effect in records.locked_views(db, ids):
+            by_state[effect.state].append(effect)
+        for state, effects in by_state.items():
+            self._resolve_in_state(
+                db, state, effect_targets(db.conn, self._registry, effects), verb
             )
+        return len(ids)
+
+    def _resolve_in_state(
+        self, db: AppConnection, state: EffectState, targets: Sequence[EffectToChange], verb: str
+    ) -> None:
+        action = self._action.for_item(f"{targets[0].effect_id}/{verb}")
+        is_unknown = state in UNRESOLVED
+        if is_unknown and verb == "discard":
+            effect_actions.give_up(db, action, *targets)
             return
         if is_unknown and verb in ("retry", "retry-first"):
             raise ActionRejectedError("Its outcome has become unknown. Review the incident again.")
         if is_unknown or verb == "mark-succeeded":
             effect_actions.resolve_manually(
-                self._db,
-                self._item_action(f"{effect.effect_id}/decide"),
-                target,
+                db,
+                self._action.for_item(f"{targets[0].effect_id}/decide"),
+                *targets,
                 has_acted=verb == "mark-succeeded",
                 evidence=self._action.reason,
                 result=self._result,
@@ -500,17 +632,16 @@ class _Resolver:
             )
         if verb == "mark-succeeded":
             return
-        item_action = self._item_action(f"{effect.effect_id}/{verb}")
         if verb == "accept":
-            effect_actions.accept(self._db, item_action, target)
+            effect_actions.accept(db, action, *targets)
         elif verb not in ("discard", "mark-failed-only"):
-            effect_actions.retry(self._db, item_action, target)
-        elif effect.state is EffectState.REJECTED:  # there is nothing to cancel
-            self._close([effect.effect_id])
+            effect_actions.retry(db, action, *targets)
+        elif state is EffectState.REJECTED:  # there is nothing to cancel
+            self._close(db, [target.effect_id for target in targets])
         else:
-            effect_actions.cancel(self._db, item_action, target)
+            effect_actions.cancel(db, action, *targets)
 
-    def _resolve_events(self, ids: Sequence[UUID], verb: str) -> None:
+    def _resolve_events(self, db: AppConnection, ids: list[UUID], verb: str) -> int:
         """Resolve quarantined or conflicting events.
 
         An event that the handlers do not accept stays in the incident. If that is true of all, the
@@ -519,21 +650,21 @@ class _Resolver:
         errors = []
         for id in ids:
             needs_handlers = verb in ("release", "accept-both")
-            source = self._source_config(id) if needs_handlers else None
+            source = self._source_config(db, id) if needs_handlers else None
             try:
-                self._resolve_event(id, verb, source)
+                self._resolve_event(db, id, verb, source)
             except ActionRejectedError as e:
                 if not needs_handlers:
                     raise
                 errors.append(e)
-        if errors and len(errors) == len(ids):
+        if len(errors) == len(ids) and not self._is_paged:
             raise errors[0]
+        return len(ids) - len(errors)
 
     def _resolve_event(
-        self, id: UUID, verb: str, source: tuple[SourceConfig, Routes] | None
+        self, db: AppConnection, id: UUID, verb: str, source: tuple[SourceConfig, Routes] | None
     ) -> None:
-        db = self._db
-        item_action = self._item_action(str(id))
+        item_action = self._action.for_item(id)
         if verb == "reject":
             reject_quarantine(db, item_action, id)
         elif source is not None and verb == "release":
@@ -546,8 +677,8 @@ class _Resolver:
                 db, [id], by=item_action.actor, note=item_action.reason, only="receipt_conflict"
             )
 
-    def _source_config(self, receipt_id: UUID) -> tuple[SourceConfig, Routes]:
-        source = self._db.conn.execute(
+    def _source_config(self, db: AppConnection, receipt_id: UUID) -> tuple[SourceConfig, Routes]:
+        source = db.conn.execute(
             select(receipts.c.source).where(receipts.c.receipt_id == receipt_id)
         ).scalar_one()
         source_config = None if self._registry is None else sources_of(self._registry).get(source)
@@ -557,14 +688,6 @@ class _Resolver:
                 "MODULE:APP."
             )
         return source_config, routes_of(self._registry, source)
-
-    def _item_action(self, item: str) -> Action:
-        """Build the audit log entry for one of the items that a resolution affects.
-
-        ``item`` identifies the item. A repeated request produces an entry with the same id.
-        """
-        id = uuid5(self._action.action_id, item)
-        return Action(action_id=id, actor=self._action.actor, reason=self._action.reason)
 
 
 # --- The ``on_incident`` hook

@@ -6,6 +6,7 @@ only by resolving the incident (``ops/triage/resolution.py``).
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from typing import Final, Literal
 from uuid import UUID
 
@@ -24,7 +25,7 @@ from landed.ops.triage.resolution import (
     REASON_MISSING,
     WHY_CHARS_MIN,
     ReasonMissingError,
-    effect_target,
+    effect_targets,
 )
 from landed.worker.definitions.registry import Registry
 from landed.worker.store import incidents, tasks
@@ -116,20 +117,30 @@ def _change_task(db: AppConnection, verb: Verb, item: Item, action: Action) -> N
             tasks.retry(db, ids)
             incidents.mark_retrying(db.conn, ids, action.action_id)
         else:
-            tasks.cancel(db, ids, why=f"Cancelled by {action.actor}: {action.reason}")
-            incidents.close_subjects(db, ids, by=action.actor, note=action.reason)
+            cancel_tasks(db, ids, action)
         return {"state": item.state}, {"state": "queued" if verb == "retry" else "cancelled"}
 
     perform(db, action, f"task.{verb}", f"{TASK}/{ids[0]}", work)
 
 
+def cancel_tasks(db: AppConnection, ids: Collection[UUID], action: Action) -> None:
+    """Cancel locked tasks in an operator's name, and close their incidents."""
+    tasks.cancel(db, ids, why=f"Cancelled by {action.actor}: {action.reason}")
+    incidents.close_subjects(db, ids, by=action.actor, note=action.reason)
+
+
+def may_have_run(effect: EffectView) -> bool:
+    """Return whether an earlier attempt may have executed an effect that waits for another."""
+    is_unproven = effect.first_unknown_attempt is not None and not effect.is_absence_final
+    return is_unproven or effect.has_late_success
+
+
 def _change_effect(
     db: AppConnection, registry: Registry, verb: Verb, effect: EffectView, action: Action
 ) -> None:
-    is_unproven = effect.first_unknown_attempt is not None and not effect.is_absence_final
-    if is_unproven or effect.has_late_success:
+    if may_have_run(effect):
         raise ActionRejectedError(_MAY_HAVE_RUN)
-    target = effect_target(db.conn, registry, effect)
+    (target,) = effect_targets(db.conn, registry, [effect])
     if verb == "cancel":
         result = effect_actions.cancel(db, action, target)
         if result.after["state"] != EffectState.CANCELLED.value:  # the error rolls the request back

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import hashlib
 import json
-from collections.abc import Collection
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 from uuid import UUID
@@ -15,6 +15,7 @@ from uuid import UUID
 from sqlalchemy import (
     ColumnElement,
     Connection,
+    Executable,
     case,
     false,
     literal_column,
@@ -24,7 +25,9 @@ from sqlalchemy import (
 
 from landed._internal.config import prepare_error, read_setting
 from landed.db.connection import AppConnection, insert_into
+from landed.db.statements import ID, TEXT, BulkStatement, StatementParts
 from landed.db.tables import alerts, incidents
+from landed.db.types import PAYLOAD_TEXT, to_storable
 from landed.worker.store import claims, tasks
 from landed.worker.store.subscriptions import display_name
 
@@ -91,44 +94,61 @@ def open_incident(db: AppConnection, incident: NewIncident) -> bool:
 
     Return ``True`` if the incident is new, or if it was reopened because a retry failed.
     """
+    return open_incidents(db, incident, [incident.subject_id])
+
+
+def open_incidents(db: AppConnection, incident: NewIncident, subject_ids: Sequence[str]) -> bool:
+    """Do what ``open_incident`` does for several subjects, with one insert and at most one alert."""
+    description = prepare_error(incident.description)
     if incident.subject_kind == tasks.TASK:  # a task waits for one reason at a time
-        note = f"now: {prepare_error(incident.description)}"[:2000]
-        close_subjects(db, [incident.subject_id], note=note, except_kind=incident.kind)
-    now = db.now
-    new_id = db.new_id()
-    statement = insert_into(db.conn, incidents).values(
-        incident_id=new_id,
-        kind=incident.kind,
-        subject_kind=incident.subject_kind,
-        subject_id=incident.subject_id,
-        cause=incident.cause or incident.subject_id,
-        severity=incident.severity,
-        owner=incident.owner,
-        description=prepare_error(incident.description)[:2000],
-        opened_at=now,
-    )
-    opened_row = db.conn.execute(
-        statement.on_conflict_do_update(
-            index_elements=[incidents.c.subject_id, incidents.c.kind],
-            index_where=IS_OPEN,
-            set_={
-                "state": "open",
-                "description": statement.excluded.description,
-                "cause": statement.excluded.cause,
-                # In another group, it is a member that no operator has seen yet.
-                "opened_at": case(
-                    (incidents.c.cause == statement.excluded.cause, incidents.c.opened_at),
-                    else_=statement.excluded.opened_at,
-                ),
-            },
-            where=incidents.c.state == "retrying",
-        ).returning(incidents.c.incident_id)
-    ).first()
-    if opened_row is None:
-        return False
-    if not incident.is_known:
-        _enqueue_alert(db, incident, new_id)
-    return True
+        close_subjects(
+            db, subject_ids, note=f"now: {description}"[:2000], except_kind=incident.kind
+        )
+    new_ids = sorted(db.new_id() for _ in subject_ids)
+    rows = [
+        {
+            "incident_id": new_id,
+            "kind": incident.kind,
+            "subject_kind": incident.subject_kind,
+            "subject_id": subject_id,
+            "cause": incident.cause or subject_id,
+            "severity": incident.severity,
+            "owner": incident.owner,
+            "description": to_storable(description[:2000]),
+        }
+        for new_id, subject_id in zip(new_ids, subject_ids, strict=True)
+    ]
+    is_opened = bool(_OPEN.run_returning(db, rows))
+    if is_opened and not incident.is_known:
+        _enqueue_alert(db, incident, new_ids)
+    return is_opened
+
+
+def _build_open(parts: StatementParts) -> Executable:
+    statement = parts.insert(incidents, opened_at=parts.now)
+    return statement.on_conflict_do_update(
+        index_elements=[incidents.c.subject_id, incidents.c.kind],
+        index_where=IS_OPEN,
+        set_={
+            "state": "open",
+            "description": statement.excluded.description,
+            "cause": statement.excluded.cause,
+            # In another group, it is a member that no operator has seen yet.
+            "opened_at": case(
+                (incidents.c.cause == statement.excluded.cause, incidents.c.opened_at),
+                else_=statement.excluded.opened_at,
+            ),
+        },
+        where=incidents.c.state == "retrying",
+    ).returning(incidents.c.incident_id)
+
+
+_OPEN: Final = BulkStatement(
+    _build_open,
+    incident_id=ID,
+    description=PAYLOAD_TEXT,
+    **dict.fromkeys(("kind", "subject_kind", "subject_id", "cause", "severity", "owner"), TEXT),
+)
 
 
 def is_open(conn: Connection, *, kind: str, subject_id: str) -> bool:
@@ -184,15 +204,14 @@ def leave_other_group(db: AppConnection, subject_id: UUID, kind: str, cause: str
     return bool(close_subjects(db, [subject_id], only=kind, note="replaced by a new incident"))
 
 
-def transfer(conn: Connection, subject_id: UUID, to: UUID, decision_id: UUID) -> None:
-    """Reassign the open incidents of a task or effect to the new one that retries it.
-
-    ``subject_id`` is the id of the original, and ``to`` is the id of the new one.
-    """
+def transfer(conn: Connection, copies: Mapping[UUID, UUID], decision_id: UUID) -> None:
+    """Reassign the open incidents of effects to the new ones that retry them, by the originals' ids."""
+    new_ids = {str(id): str(copy) for id, copy in copies.items()}
+    new_id = case(new_ids, value=incidents.c.subject_id)
     conn.execute(
         update(incidents)
-        .where(IS_OPEN, incidents.c.subject_id == str(subject_id))
-        .values(subject_id=str(to), state="retrying", decision_id=decision_id)
+        .where(IS_OPEN, incidents.c.subject_id.in_(new_ids))
+        .values(subject_id=new_id, state="retrying", decision_id=decision_id)
     )
 
 
@@ -244,15 +263,15 @@ def _pages(subject_ids: Collection[UUID | str]) -> list[list[str]]:
     return [texts[start : start + _PAGE] for start in range(0, len(texts), _PAGE)]
 
 
-def _was_open(conn: Connection, incident: NewIncident, new_id: UUID) -> bool:
-    """Return whether this cause had an open incident before the row ``new_id`` was added."""
+def _was_open(conn: Connection, incident: NewIncident, new_ids: Sequence[UUID]) -> bool:
+    """Return whether this cause had an open incident before the rows ``new_ids`` were added."""
     earlier = select(incidents.c.incident_id).where(
-        IS_OPEN, incidents.c.cause == incident.cause, incidents.c.incident_id != new_id
+        IS_OPEN, incidents.c.cause == incident.cause, incidents.c.incident_id.not_in(new_ids)
     )
     return conn.execute(earlier.limit(1)).first() is not None
 
 
-def _enqueue_alert(db: AppConnection, incident: NewIncident, new_id: UUID) -> None:
+def _enqueue_alert(db: AppConnection, incident: NewIncident, new_ids: Sequence[UUID]) -> None:
     now = db.now
     key = f"{incident.kind}/{incident.owner}/{incident.cause}"
     # "critical" sorts before "warning". A shared alert keeps the higher severity.
@@ -275,7 +294,7 @@ def _enqueue_alert(db: AppConnection, incident: NewIncident, new_id: UUID) -> No
     ).one()
     if incident.cause:
         # The statement above has locked the cause, so concurrent failures see each other's rows.
-        is_due = count == 1 or not _was_open(db.conn, incident, new_id)
+        is_due = count == 1 or not _was_open(db.conn, incident, new_ids)
     else:
         # These are separate incidents of one kind. Only the 1st, 10th, 100th and so on alert.
         is_due = _is_power_of_ten(count)

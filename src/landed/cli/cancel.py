@@ -1,0 +1,77 @@
+"""``landed cancel``: preview and cancel the waiting work of a function."""
+
+from __future__ import annotations
+
+import shlex
+from typing import TYPE_CHECKING, Annotated
+
+import msgspec
+import typer
+
+from landed.cli.app import PROGRAM, TARGET
+from landed.cli.operator import CommandResult, command, report_interruption, run_pages
+from landed.cli.pauses import NameArgument
+
+if TYPE_CHECKING:
+    from landed.cli.database import OpenedDatabase
+    from landed.ops.audit import Action
+    from landed.ops.triage.cancellation import Preview
+
+cancel = typer.Typer()
+
+
+@command(cancel, why="")
+def function(
+    db: OpenedDatabase,
+    action: Action,
+    name: NameArgument,
+    as_of: Annotated[
+        int | None,
+        typer.Option(
+            metavar="VERSION",
+            min=0,
+            help="Leave out work that was enqueued later. The preview prints the value.",
+        ),
+    ] = None,
+    is_confirmed: Annotated[
+        bool, typer.Option("--yes", help="Cancel the work. Without this, only show a preview.")
+    ] = False,
+) -> CommandResult:
+    """Cancel the waiting work of a job, an effect or a handler.
+
+    This covers all tenants, and includes delayed and failed work. It cannot be undone, and needs --reason. An
+    effect's `done` functions are called. Running work and effects that may have been executed are left as they are.
+
+    Pause the function first, or workers keep starting its work. You can interrupt this command and run it again.
+
+    Example: landed cancel function remind --app shop:landed --reason "enqueued twice" --yes
+    """
+    from landed.ops.triage import cancellation
+
+    registry = db.registry
+    if not is_confirmed:
+        preview = db.read_sync(lambda tx: cancellation.preview(tx, registry, name, as_of))
+        return _format_preview(preview)
+    db.detect_restore()
+    progress = run_pages(db, db.act(cancellation.begin, registry, action, name, as_of), action)
+    if progress.left:
+        return report_interruption(progress, action, function=name)
+    lines = [f"Cancelled {progress.applied:,} of the waiting calls of {name}."]
+    if progress.skipped:
+        lines.append(f"Skipped {progress.skipped:,} that had started or may have been executed.")
+    return CommandResult({"function": name, **progress.to_json()}, lines)
+
+
+def _format_preview(preview: Preview) -> CommandResult:
+    name = preview.function
+    lines = [f"Waiting calls of {name}: {preview.waiting:,}"]
+    if preview.sent:
+        lines.append(f"Not cancelled, because they may have been executed: {preview.sent:,} more")
+    if preview.waiting:
+        if not preview.is_paused:
+            lines.append("It is not paused, so workers keep starting its work. See `landed pause`.")
+        lines.append(
+            f"To cancel the waiting calls, run: {PROGRAM.get()} cancel function {shlex.quote(name)} "
+            f'--as-of {preview.as_of} --reason "…" --yes{TARGET.get()}'
+        )
+    return CommandResult(msgspec.to_builtins(preview), lines)
