@@ -10,6 +10,7 @@ from __future__ import annotations
 import asyncio
 import gc
 import inspect
+import logging
 import math
 import os
 from collections.abc import Coroutine, Generator, Iterator
@@ -209,6 +210,17 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
         terminalreporter.section("what was counted")
     for nodeid, text in reported:
         terminalreporter.line(f"{nodeid.rpartition('::')[2]}: {text}")
+
+
+@pytest.fixture(autouse=True)
+def stranded_tasks() -> Iterator[list[logging.LogRecord]]:
+    """Fail a test in which housekeeping had to unblock a task. Its repair would hide the defect."""
+    records: list[logging.LogRecord] = []
+    logger = logging.getLogger("landed.blocking")
+    logger.addFilter(records.append)
+    yield records
+    logger.removeFilter(records.append)
+    assert not records, records[0].getMessage()
 
 
 @pytest.fixture(autouse=True)

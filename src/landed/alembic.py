@@ -14,10 +14,10 @@ from importlib import import_module
 from types import ModuleType
 from typing import Any, Final, Literal
 
-from sqlalchemy import text
+from sqlalchemy import Connection, text
 
 from landed._internal.packages import is_older_than
-from landed.db import migrations, scripts, tables
+from landed.db import migrations, scripts, tables, upgrades
 from landed.db.types import SCHEMA
 from landed.idempotency.tables import metadata as key_metadata
 
@@ -38,6 +38,11 @@ def upgrade(
     The SQL of a version never changes, so an old revision keeps its meaning after you upgrade Landed.
     It needs no connection, so ``alembic upgrade --sql`` works too.
 
+    It never commits Alembic's transaction. On PostgreSQL, a later version is applied on separate
+    connections if that transaction has changed and locked nothing so far. Otherwise it is applied in the
+    transaction, and fails if a table is so large that this would block the application. A later version
+    that ``landed migrate`` has already applied is skipped.
+
     Args:
         version: The schema version, as a literal. Version 1 creates the tables. Each later version needs
             its own call.
@@ -52,10 +57,22 @@ def upgrade(
 
     dialect = op.get_context().dialect.name
     statements = scripts.read_changes(dialect, tables, version)
-    if role is not None:
-        statements += scripts.read_grants(dialect, tables, version, role)
-    for statement in statements:
+    grants = [] if role is None else scripts.read_grants(dialect, tables, version, role)
+    if version > 1 and tables == "application" and not op.get_context().as_sql:
+        _upgrade_online(op.get_bind(), version)
+        statements = []
+    for statement in (*statements, *grants):
         op.execute(text(statement.replace(":", "\\:")))  # a colon would start a parameter
+
+
+def _upgrade_online(conn: Connection, version: int) -> None:
+    before = migrations.read_usable_schema(conn, migrations.CORE).version
+    if conn.dialect.name == "postgresql" and before == version - 1:
+        role = conn.scalar(text("SELECT current_user"))
+        # Alembic's transaction would keep the queue locked until its last revision has ended.
+        if upgrades.can_upgrade_beside(conn):
+            upgrades.upgrade(conn.engine, version, role=role)
+    migrations.migrate_within(conn, migrations.CORE, version)
 
 
 def include_name(name: str | None, type_: str, parent_names: Mapping[str, Any]) -> bool:

@@ -10,7 +10,7 @@ import sys
 from functools import partial
 
 import pytest
-from sqlalchemy import MetaData, create_engine, delete, insert, inspect, text, update
+from sqlalchemy import create_engine, delete, insert, inspect, text, update
 from sqlalchemy.exc import DBAPIError
 from sqlalchemy.orm import Session, sessionmaker
 
@@ -19,6 +19,7 @@ from landed.aggregates import Store
 from landed.db import migrations
 from landed.db.connection import AppContext
 from landed.db.engines import open_engine
+from landed.db.scripts import VERSION
 from landed.idempotency.records import KeyedOperation, tombstone
 from landed.idempotency.tables import create_tables
 from tests.aggregates.shop import Card, evolve_card, issue
@@ -91,24 +92,6 @@ def start_concurrently(empty_url):
     engine.dispose()
 
 
-def test_an_existing_database_gets_only_the_missing_migrations(empty_url):
-    """Guards against steps that are skipped, done twice, or done to tables that are made new."""
-    done = []
-    engine = open_engine(empty_url)
-
-    def tables(*names):
-        return migrations.TableSet("own", MetaData(), tuple(partial(_note, done, n) for n in names))
-
-    found = [migrations.migrate(engine, tables(*names)) for names in ("", "b", "bcd", "bcd")]
-    fresh = migrations.migrate(engine, tables("b", "c")._replace(name="other"))
-    engine.dispose()
-    assert (found, fresh, done) == ([0, 1, 2, 4], 0, ["b", "c", "d"])
-
-
-def _note(done, name, _conn):
-    done.append(name)
-
-
 def test_tables_that_another_user_planted_in_the_search_path_are_never_touched(empty_postgres):
     """Guards against names that the search path may lead to a table, or a trigger, of a stranger."""
     planted = ["landed_migrations", *(table.name for table in metadata.tables.values())]
@@ -177,11 +160,11 @@ def url(request, tmp_path):
 
 def test_the_migrate_command_applies_missing_migrations_once(url, capsys):
     assert run(["migrate", "--database", url, "--check"]) == 1
-    assert capsys.readouterr().out == "schema 0, needs 1\n"
+    assert capsys.readouterr().out == f"schema 0, needs {VERSION}\n"
     assert run(["migrate", "--database", url]) == 0
-    assert capsys.readouterr().out == "schema 0, now 1\n"
+    assert capsys.readouterr().out == f"schema 0, now {VERSION}\n"
     assert run(["migrate", "--database", url, "--json"]) == 0
-    assert json.loads(capsys.readouterr().out) == {"schema": 1, "applied": [], "missing": []}
+    assert json.loads(capsys.readouterr().out) == {"schema": VERSION, "applied": [], "missing": []}
     assert run(["migrate", "--database", url, "--check"]) == 0
 
 

@@ -10,12 +10,13 @@ import pytest
 from sqlalchemy import NullPool, create_engine, select
 
 from landed import ConfigurationError
+from landed.db import scripts
 from landed.db.migrations import CORE
 from landed.testing import deliver, invariants, settle
 from tests.db.frozen.shop import Shop
 from tests.support import forked
 from tests.support.database_tools import databases, query  # noqa: F401
-from tests.support.freeze_schema import ROWS, SQL, TABLE_SETS, states_of, use
+from tests.support.freeze_schema import ROWS, TABLE_SETS, states_of, use
 from tests.support.internals import IncompatibleStorageError, run
 from tests.support.pages import Page
 
@@ -202,13 +203,14 @@ VERSIONS = range(1, CORE.newest + 1)
 
 def load_frozen(databases, version, *kinds):
     url = databases.create()
-    files = [
-        path
+    schema = "".join(
+        statement + scripts.SEPARATOR
         for number in range(1, version + 1)
-        for path in sorted(SQL.glob(f"{number}.*.{databases.dialect}.sql"))
-    ]
-    files += [ROWS / f"{version}.{databases.dialect}{kind}.sql" for kind in ("", *kinds)]
-    databases.execute(url, "BEGIN;" + "".join(path.read_text() for path in files) + "COMMIT;")
+        for group in scripts.GROUPS[databases.dialect]
+        for statement in scripts.read_changes(databases.dialect, group, number)
+    )
+    files = [ROWS / f"{version}.{databases.dialect}{kind}.sql" for kind in ("", *kinds)]
+    databases.execute(url, f"BEGIN; {schema} {''.join(path.read_text() for path in files)} COMMIT;")
     assert run(["migrate", "--database", url]) == 0
     return url
 

@@ -1,4 +1,4 @@
-"""This release beside the schemas of other releases: a made-up version 2, and a pre-release."""
+"""This release beside the schemas of other releases: a made-up next version, and a pre-release."""
 
 from __future__ import annotations
 
@@ -6,13 +6,12 @@ import asyncio
 import itertools
 import json
 from collections import Counter
-from contextlib import suppress
 
 import pytest
 from sqlalchemy import Connection, NullPool, create_engine, inspect, text
-from sqlalchemy.exc import OperationalError
 
 from landed import Key
+from landed.db.scripts import VERSION
 from landed.testing import deliver, invariants, settle
 from tests.aggregates.shop import issue
 from tests.db.frozen.shop import Shop
@@ -22,6 +21,8 @@ from tests.support.internals import IncompatibleStorageError, run
 
 pytestmark = pytest.mark.slow
 # ruff: noqa: F811  # the fixture `databases`
+
+NEXT = VERSION + 1
 
 
 def list_tables(conn: Connection) -> dict[str, str]:
@@ -36,15 +37,10 @@ def lock_all(conn: Connection, tables: list[str]) -> None:
         conn.exec_driver_sql("PRAGMA busy_timeout = 60000")
         conn.exec_driver_sql("BEGIN IMMEDIATE")
         return
-    conn.exec_driver_sql("SET LOCAL statement_timeout = '200ms'")
-    while True:
-        with suppress(OperationalError), conn.begin_nested():
-            conn.exec_driver_sql(f"LOCK {', '.join(tables)}")
-            break
-    conn.exec_driver_sql("SET LOCAL statement_timeout = 0")
+    conn.exec_driver_sql(f"SELECT landed.landed_lock{('ACCESS EXCLUSIVE', *tables)}")
 
 
-def apply_version_2(url: str) -> None:
+def apply_next_version(url: str) -> None:
     """Add a column to every table, and store a contract with new fields, in one transaction."""
     with create_engine(url, poolclass=NullPool).begin() as conn:
         tables = list_tables(conn)
@@ -59,17 +55,17 @@ def apply_version_2(url: str) -> None:
             {**row, "digest": b"newer", "declaration": json.dumps(contract).encode()},
         )
         for name in tables.keys() & VERSION_COLUMNS:
-            conn.exec_driver_sql(record_version_2(tables[name], oldest_compatible=1))
+            conn.exec_driver_sql(record_next_version(tables[name], oldest_compatible=1))
 
 
 VERSION_COLUMNS = {"migrations": ("tables", "version"), "schema": ("part", "number")}
 
 
-def record_version_2(table: str, *, oldest_compatible: int) -> str:
+def record_next_version(table: str, *, oldest_compatible: int) -> str:
     name, version = VERSION_COLUMNS[table.rpartition("_")[2]]
     return (
         f"INSERT INTO {table} ({name}, {version}, oldest_compatible)"
-        f" SELECT {name}, 2, {oldest_compatible} FROM {table}"
+        f" SELECT {name}, {NEXT}, {oldest_compatible} FROM {table} WHERE {version} = 1"
     )
 
 
@@ -99,7 +95,7 @@ async def test_a_release_keeps_working_during_a_compatible_migration_and_restart
     running = Shop(url)
     async with running.landed.lifespan():
         await serve(running, 12)  # enough for the driver to prepare its statements
-        migration = asyncio.ensure_future(asyncio.to_thread(apply_version_2, url))
+        migration = asyncio.ensure_future(asyncio.to_thread(apply_next_version, url))
         while not migration.done():
             await serve(running, 4)
         await migration
@@ -110,7 +106,10 @@ async def test_a_release_keeps_working_during_a_compatible_migration_and_restart
     assert (
         run(["migrate", "--database", url]) == run(["migrate", "--database", url, "--check"]) == 0
     )
-    assert capsys.readouterr().out.count("schema 2 is compatible with this release's 1") == 2
+    assert (
+        capsys.readouterr().out.count(f"schema {NEXT} is compatible with this release's {VERSION}")
+        == 2
+    )
     await asyncio.to_thread(start, url, auto_migrate=False)
     restarted = Shop(url, auto_migrate=True)
     async with restarted.landed.lifespan():
@@ -152,8 +151,8 @@ def test_an_incompatible_schema_is_refused_and_stays_unchanged(databases, table,
         databases.execute(url, f"ALTER TABLE {table} DROP COLUMN oldest_compatible")
         message = "from 0.1.0rc3 or an earlier pre-release"
     else:
-        databases.execute(url, record_version_2(table, oldest_compatible=2))
-        message = "schema version 2, .* has version 1. .* `pip install --upgrade landed`"
+        databases.execute(url, record_next_version(table, oldest_compatible=NEXT))
+        message = rf"schema version {NEXT}, .* has version \d. .* `pip install --upgrade landed`"
     before = databases.dump(url)
     for auto_migrate in (True, False):
         with pytest.raises(IncompatibleStorageError, match=message):

@@ -26,8 +26,7 @@ from landed import (
     NotReplaceableError,
     PayloadMismatchError,
 )
-from landed.db import migrations
-from landed.db.routines import DUPLICATE_FUNCTIONS
+from landed.db import migrations, scripts
 from landed.effects.rules.states import Success
 from landed.effects.rules.transitions import OrderPolicy
 from landed.effects.store import ordering, records
@@ -343,8 +342,9 @@ def test_a_duplicate_that_races_with_retention_deleting_the_original_is_not_stor
     with app_db.engine.begin() as conn:
         tasks.add_once(app_db.on(conn), JOB)
         tasks.cancel(app_db.on(conn), conn.scalars(select(tables.tasks.c.task_id)).all(), why="")
-        for function in DUPLICATE_FUNCTIONS if is_broken else ():
-            conn.exec_driver_sql(function.replace(" t WHERE ", " t WHERE false AND "))
+        for function in scripts.read_changes("postgresql", "application", 1):
+            if is_broken and "FUNCTION landed.landed_has_" in function:
+                conn.exec_driver_sql(function.replace(" t WHERE ", " t WHERE false AND "))
     settle(app_db)
     aged(app_db, days=2)
     is_waiting = text(

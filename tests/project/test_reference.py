@@ -95,7 +95,8 @@ def test_each_entry_on_the_requirements_page_names_an_existing_public_api_and_an
 
 def test_the_docs_list_each_database_table_that_the_schema_scripts_create_exactly_once() -> None:
     def created(group: str) -> list[str]:
-        sql = "\n".join(scripts.read_changes("postgresql", group, 1))
+        versions = range(1, scripts.VERSION + 1)
+        sql = "\n".join(s for n in versions for s in scripts.read_changes("postgresql", group, n))
         return sorted(re.findall(r"CREATE TABLE (?:IF NOT EXISTS )?landed\.landed_(\w+)", sql))
 
     topics = diagrams.read_topics()

@@ -1,7 +1,6 @@
-"""Write the SQL of schema version 1 and its sample rows: ``python -m tests.support.freeze_schema``.
+"""Write the sample rows of the newest schema version: ``python -m tests.support.freeze_schema``.
 
-A released version must never be written again. A later version gets handwritten SQL files, and this
-command then stores only the sample rows of the newest version.
+The rows of a released version must never be written again.
 """
 
 from __future__ import annotations
@@ -9,7 +8,6 @@ from __future__ import annotations
 import asyncio
 import re
 import tempfile
-import textwrap
 import uuid
 from collections.abc import Iterable, Iterator
 from pathlib import Path
@@ -21,19 +19,15 @@ from sqlalchemy import (
     Engine,
     Table,
     create_engine,
-    create_mock_engine,
     insert,
     inspect,
     select,
 )
-from sqlalchemy.schema import CreateIndex, CreateTable
 
 from landed.cli.app import run
 from landed.db import migrations, scripts
-from landed.db.types import _LOCK, privileges_of, schema_on, use_main_schema
+from landed.db.types import schema_on, use_main_schema
 from landed.idempotency.tables import TABLES
-from landed.log.projections.postgres import store
-from landed.log.storage.postgres import schema
 from landed.testing import deliver, settle
 from tests.db.frozen.shop import Shop
 from tests.support import postgres
@@ -41,75 +35,6 @@ from tests.support import postgres
 SQL = Path(scripts.__file__).parent / "sql"
 ROWS = Path(__file__).parents[1] / "db/frozen"
 TABLE_SETS = (migrations.CORE, TABLES)
-_BEGIN = (
-    f"-- Wait for any other migration.\nSELECT pg_catalog.pg_advisory_xact_lock({_LOCK})",
-    (
-        "-- An existing schema needs no CREATE privilege on the database.\n"
-        "DO $$ BEGIN IF to_regnamespace('landed') IS NULL THEN CREATE SCHEMA landed; END IF; END $$"
-    ),
-)
-
-
-# --- The schema
-
-
-def application_statements(dialect: str) -> list[str]:
-    emitted: list[Any] = [CreateTable(migrations.applied_versions)]
-    url = "sqlite://" if dialect == "sqlite" else "postgresql+psycopg://"
-    engine = create_mock_engine(url, lambda sql, *_: emitted.append(sql), paramstyle="named")
-    use_main_schema(engine.dialect)
-    for tables in TABLE_SETS:
-        tables.metadata.create_all(engine, checkfirst=False)
-        row = {"tables": tables.name, "version": 1, "oldest_compatible": 1}
-        emitted.append(insert(migrations.applied_versions).values(row).inline())
-    options = {"dialect": engine.dialect, "compile_kwargs": {"literal_binds": True}}
-    found: list[str] = []
-    indexes: list[str] = []  # a table's indexes are a set
-    for one in emitted:
-        text = re.sub(r" +\n", "\n", str(one.compile(**options))).replace("\t", "    ").strip()
-        if isinstance(one, CreateIndex):
-            indexes.append(text)
-        else:
-            found += [*sorted(indexes), text]
-            indexes.clear()
-    return found if dialect == "sqlite" else [*_BEGIN, *found]
-
-
-def log_statements() -> Iterator[str]:
-    yield from _BEGIN
-    yield (
-        "CREATE TABLE IF NOT EXISTS landed.landed_schema (\n  part text NOT NULL,\n"
-        "  number integer NOT NULL,\n  oldest_compatible integer NOT NULL,\n"
-        "  applied_at timestamptz NOT NULL DEFAULT now(),\n"
-        "  PRIMARY KEY (part, number)\n)"
-    )
-    for part in (schema, store):
-        *statements, _ = textwrap.dedent(part.STEPS[0].sql).split(";\n")
-        yield from map(str.strip, statements)
-        yield f"INSERT INTO landed.landed_schema (part, number, oldest_compatible) VALUES ('{part.PART}', 1, 1)"
-
-
-def grants(rights: dict[str, str]) -> Iterator[str]:
-    yield f"GRANT USAGE ON SCHEMA landed TO {scripts.ROLE}"
-    for privileges in sorted(set(rights.values())):
-        names = ",\n".join(f"    {name}" for name in sorted(rights) if rights[name] == privileges)
-        yield f"GRANT {privileges} ON\n{names}\nTO {scripts.ROLE}"
-
-
-def write_schema() -> None:
-    tables = [table for one in TABLE_SETS for table in one.metadata.tables.values()]
-    rights = {
-        one.fullname: ", ".join(privileges_of(one))
-        for one in [migrations.applied_versions, *tables]
-    }
-    functions = ("claim", "begin", "begin_batch", "has_receipt", "has_effect", "has_task")
-    calls = [f"GRANT EXECUTE ON FUNCTION landed.landed_{f} TO {scripts.ROLE}" for f in functions]
-    _write(SQL / "1.application.grants.sql", [*grants(rights), *calls])
-    rights = {"landed.landed_schema": "SELECT", **schema.RIGHTS, **store.RIGHTS}
-    _write(SQL / "1.log.grants.sql", grants(rights))
-    _write(SQL / "1.log.postgresql.sql", log_statements())
-    for dialect in scripts.GROUPS:
-        _write(SQL / f"1.application.{dialect}.sql", application_statements(dialect))
 
 
 def _write(path: Path, statements: Iterable[str]) -> None:
@@ -202,8 +127,6 @@ def write_rows(url: str) -> None:
 
 
 def main() -> None:
-    if migrations.CORE.newest == 1:
-        write_schema()
     with tempfile.TemporaryDirectory() as folder:
         write_rows(f"sqlite:///{folder}/shop.db")
     with postgres.cluster() as cluster:

@@ -3,6 +3,9 @@
 from __future__ import annotations
 
 import json
+import logging
+from collections.abc import Iterator
+from contextlib import contextmanager
 from enum import StrEnum
 from importlib import import_module
 from typing import TYPE_CHECKING, Annotated
@@ -62,7 +65,7 @@ def migrate(
     """Create or update Landed's tables.
 
     On PostgreSQL, this includes the event log's tables, unless the application has no event log. It
-    is safe to run repeatedly, and from several replicas at once.
+    is safe to run repeatedly, beside traffic, and from several replicas at once.
 
     Example: landed migrate --sql --dialect postgresql --role shop
     """
@@ -99,7 +102,7 @@ def migrate(
 def _build_script(
     dialect: str, group: Group | None, start: int, role: str | None, *, has_log: bool
 ) -> str:
-    """Return the SQL that upgrades from version ``start`` in one transaction."""
+    """Return the SQL that upgrades from version ``start``. A new database needs only one transaction."""
     from landed.db import scripts
     from landed.db.migrations import CORE
 
@@ -114,15 +117,18 @@ def _build_script(
     else:
         groups = [Group.APPLICATION]
     versions = range(start + 1, CORE.newest + 1)
+    read = scripts.read_upgrade if start else scripts.read_changes
     statements = []
     for table_group in groups:
         for number in versions:
-            statements += scripts.read_changes(dialect, table_group, number)
+            statements += read(dialect, table_group, number)
     if role is not None:
         for table_group in groups:
             statements += scripts.read_grants(dialect, table_group, CORE.newest, role)
+    if not start:
+        statements = ["BEGIN", *statements, "COMMIT"]
     title = f"-- Landed {__version__}: schema version {start} to {CORE.newest}, for {dialect}.\n\n"
-    return title + scripts.SEPARATOR.join(["BEGIN", *statements, "COMMIT;"])
+    return title + "".join(statement + scripts.SEPARATOR for statement in statements).rstrip()
 
 
 def _read_stored_version(engine: Engine) -> int:
@@ -142,9 +148,7 @@ def _read_stored_version(engine: Engine) -> int:
 
 def _apply(engine: Engine, app: Landed | None, log: str | None, role: str | None) -> int:
     """Migrate the database and the log, grant ``role`` its privileges, and return the previous version."""
-    from sqlalchemy import text
-
-    from landed.db import migrations, scripts
+    from landed.db import migrations, scripts, upgrades
     from landed.db.database import Database
     from landed.idempotency.tables import create_tables
 
@@ -152,22 +156,38 @@ def _apply(engine: Engine, app: Landed | None, log: str | None, role: str | None
         newest = migrations.CORE.newest
         return [] if role is None else scripts.read_grants(engine.dialect.name, group, newest, role)
 
-    def apply(conn: Connection) -> int:
-        before = migrations.migrate_within(conn, migrations.CORE)
+    application_grants = grants(Group.APPLICATION)  # an invalid role fails before any change
+
+    def apply(conn: Connection) -> None:
         create_tables(conn)
-        for statement in grants(Group.APPLICATION):
-            conn.execute(text(statement.replace(":", "\\:")))
+        upgrades.execute_all(conn, application_grants)
         if role is not None:
             _check_owner(conn)
-        return before
 
     Database(engine).ping()
-    before = migrations.run_at_startup(engine, apply)
+    with _showing_progress():
+        before = migrations.migrate(engine)
+    migrations.run_at_startup(engine, apply)
     if log is not None:
         store = app and app._resources.store
         parameters = store.connect_parameters if store else dict
         import_module("landed.log.cli.migrate").migrate(log, grants(Group.LOG), parameters)
     return before
+
+
+@contextmanager
+def _showing_progress() -> Iterator[None]:
+    logger = logging.getLogger("landed.migrations")
+    handler = logging.StreamHandler()
+    logger.addHandler(handler)
+    logger.setLevel(logging.INFO)
+    logger.propagate = False
+    try:
+        yield
+    finally:
+        logger.removeHandler(handler)
+        logger.setLevel(logging.NOTSET)
+        logger.propagate = True
 
 
 def _check_owner(conn: Connection) -> None:

@@ -269,6 +269,26 @@ def listening(
         apply(event.remove)
 
 
+@contextmanager
+def connect_separately(engine: Engine) -> Iterator[Connection]:
+    """Open a PostgreSQL connection at READ COMMITTED as the engine would, but outside its pool."""
+    pool = engine.pool.recreate()
+    try:
+        try:
+            conn = Connection(engine, pool.connect())
+        except (engine.dialect.loaded_dbapi.Error, OSError) as e:  # a pool does not wrap them
+            failure = ConnectionError(f"no usable connection ({e!r})")
+            raise failure_of(failure, is_committing=False) from failure
+        with conn:
+            # Not as an option: SQLAlchemy fails to restore a level spelled like "REPEATABLE_READ".
+            driver: Any = conn.connection.dbapi_connection
+            driver.commit()  # a listener of the application may have begun a transaction
+            engine.dialect.set_isolation_level(driver, "READ COMMITTED")
+            yield conn
+    finally:
+        pool.dispose()
+
+
 def insert_into(conn: Connection, table: Table) -> postgresql.Insert | sqlite.Insert:
     """Return the dialect's INSERT, which supports ``ON CONFLICT``."""
     insert = postgresql.insert if is_postgres(conn.dialect) else sqlite.insert

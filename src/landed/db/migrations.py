@@ -1,8 +1,6 @@
 """Schema creation and upgrades, and the checks of a database at startup.
 
-A new database gets the tables as they are currently defined. An existing one runs the numbered
-steps that it lacks. After a release, every change to a table needs such a step, and the same change
-as SQL (``landed.db.scripts``).
+A database runs the SQL of each version that it lacks (``landed.db.scripts``), and a new one starts at version 1.
 """
 
 from __future__ import annotations
@@ -10,6 +8,8 @@ from __future__ import annotations
 import hmac
 import math
 from collections.abc import Callable
+from functools import partial
+from itertools import pairwise
 from typing import Final, NamedTuple, TypeVar
 
 from sqlalchemy import (
@@ -23,30 +23,29 @@ from sqlalchemy import (
     Text,
     delete,
     func,
-    insert,
     inspect,
     select,
     text,
 )
 from sqlalchemy.exc import DBAPIError
-from sqlalchemy.schema import CreateTable
+from sqlalchemy.schema import CreateTable, DropTable
 
 from landed._internal.config import environment_flag
 from landed._internal.errors import ConfigurationError, IncompatibleStorageError
 from landed._internal.schema_versions import StoredSchema, prerelease_error
-from landed.db import key_values
+from landed.db import key_values, scripts, upgrades
 from landed.db.connection import (
     NO_PRIVILEGE,
     AppConnection,
     AppContext,
     check_durability,
+    failure_of,
     is_postgres,
     sqlstate_of,
 )
 from landed.db.database import Database
-from landed.db.tables import (
-    metadata,
-)
+from landed.db.engines import run_sync
+from landed.db.tables import metadata, order_changes
 from landed.db.types import (
     PREFIX,
     SCHEMA,
@@ -77,37 +76,42 @@ MIGRATE_COMMAND: Final = "landed_migrate_command"
 
 
 class TableSet(NamedTuple):
-    """A set of tables that are created and upgraded together."""
+    """A set of tables that are created together."""
 
     name: str
     metadata: MetaData
-    steps: tuple[Callable[[Connection], None], ...] = ()
-    """The upgrade steps. The first one upgrades version 1 to version 2."""
-    oldest_compatible: int = 1
-    """The oldest version whose release can still use the tables after the last step."""
-
-    @property
-    def newest(self) -> int:
-        """The schema version that this release of Landed requires."""
-        return 1 + len(self.steps)
+    newest: int = 1
+    """The schema version that this release of Landed requires."""
 
 
-CORE: Final = TableSet("core", metadata)
+CORE: Final = TableSet("core", metadata, scripts.VERSION)
 
 
-def migrate(engine: Engine, tables: TableSet = CORE) -> int:
-    """Create or upgrade Landed's database tables in one transaction.
+def migrate(engine: Engine) -> int:
+    """Create or upgrade the core tables, on one of Landed's own engines.
 
     Return the previous schema version, or 0 if the tables did not exist. It is safe to call this
-    from several processes at once.
+    from several processes at once, beside traffic, and again after an interruption.
 
     Raises:
         ConfigurationError: The database role lacks a privilege on existing tables.
         IncompatibleStorageError: An incompatible release created the tables, or the role may not
             create them.
-        StorageError: The database failed.
+        StorageError: The database failed, or other transactions kept the tables locked.
     """
-    return run_at_startup(engine, lambda conn: migrate_within(conn, tables))
+    before = run_at_startup(engine, _read_checked_version)
+    if before >= CORE.newest:
+        return before
+    if before == 0 or not is_postgres(engine.dialect):
+        return run_at_startup(engine, partial(migrate_within, tables=CORE))
+    try:
+        for version in range(before + 1, CORE.newest + 1):
+            run_sync(engine, partial(upgrades.upgrade, version=version))
+    except DBAPIError as e:
+        if sqlstate_of(e.orig) == NO_PRIVILEGE:
+            raise run_at_startup(engine, partial(_no_privilege_error, tables=CORE)) from e
+        raise failure_of(e, is_committing=False) from e
+    return before
 
 
 def run_at_startup(engine: Engine, work: Callable[[Connection], T]) -> T:
@@ -118,66 +122,73 @@ def run_at_startup(engine: Engine, work: Callable[[Connection], T]) -> T:
     )
 
 
-def migrate_within(conn: Connection, tables: TableSet) -> int:
-    """Create or upgrade Landed's database tables in the caller's transaction.
+def migrate_within(conn: Connection, tables: TableSet, version: int | None = None) -> int:
+    """Bring Landed's tables to ``version``, by default the newest, in the caller's transaction.
 
     Return the previous schema version, or 0 if the tables did not exist.
     """
+    version = version or tables.newest
     if not is_postgres(conn.dialect):
-        return _apply_missing(conn, tables)
-    check_privileges(conn, tables)
-    stored = read_usable_schema(conn, tables)
-    if stored.version >= tables.newest:
-        return stored.version  # this path needs no CREATE privilege
-    role = conn.execute(text("SELECT current_user")).scalar_one()
+        return _apply_missing(conn, tables, version)
+    before = _read_checked_version(conn, tables)
+    if before >= version:
+        return before  # this path needs no CREATE privilege
+    no_privilege = _no_privilege_error(conn, tables)  # a failed transaction runs no query
     try:
-        return _apply_missing(conn, tables)
+        return _apply_missing(conn, tables, version)
     except DBAPIError as e:
         if sqlstate_of(e.orig) != NO_PRIVILEGE:
             raise
-        raise IncompatibleStorageError(
-            f"Landed's {tables.name} tables are missing or outdated, and the database role "
-            f"{role!r} may not create or alter them. Run `{_migrate_command(conn)}` as the owner of "
-            f"the database, or have the owner apply the output of `landed migrate --sql --role {role}`."
-        ) from e
+        raise no_privilege from e
 
 
-def _apply_missing(conn: Connection, tables: TableSet) -> int:
+def _read_checked_version(conn: Connection, tables: TableSet = CORE) -> int:
+    check_privileges(conn, tables)
+    return read_usable_schema(conn, tables).version
+
+
+def _no_privilege_error(conn: Connection, tables: TableSet) -> IncompatibleStorageError:
+    role = conn.execute(text("SELECT current_user")).scalar_one()
+    before = read_version(conn, tables)
+    options = f"--from {before} --role {role}" if before else f"--role {role}"
+    return IncompatibleStorageError(
+        f"Landed's {tables.name} tables are missing or outdated, and the database role "
+        f"{role!r} may not create or alter them. Run `{_migrate_command(conn)}` as the owner of "
+        f"the database, or have the owner apply the output of `landed migrate --sql {options}`."
+    )
+
+
+def _apply_missing(conn: Connection, tables: TableSet, version: int) -> int:
     use_main_schema(conn.dialect)
     begin_migration(conn)
     conn.execute(CreateTable(applied_versions, if_not_exists=True))
     # Deletes nothing, but acquires SQLite's write lock.
     conn.execute(delete(applied_versions).where(applied_versions.c.version < 0))
-    stored_version = read_usable_schema(conn, tables).version
-    if stored_version >= tables.newest:
-        return stored_version
-    if stored_version == 0:
-        tables.metadata.create_all(conn, checkfirst=False)
-        _prefer_unique_indexes(conn, tables)
-    else:
-        for step in tables.steps[stored_version - 1 :]:
-            step(conn)
-    conn.execute(
-        insert(applied_versions).values(
-            tables=tables.name, version=tables.newest, oldest_compatible=tables.oldest_compatible
-        )
-    )
-    return stored_version
+    before = read_usable_schema(conn, tables).version
+    for number in range(before + 1, version + 1):
+        statements = scripts.read_changes(conn.dialect.name, "application", number)
+        upgrades.execute_all(conn, _select_part(statements, tables) if number == 1 else statements)
+    return before
 
 
-def _prefer_unique_indexes(conn: Connection, tables: TableSet) -> None:
-    """Create the unique indexes last, as the SQL script does. SQLAlchemy creates indexes in any order.
+def _select_part(statements: list[str], tables: TableSet) -> list[str]:
+    """Return those statements of version 1 that create one set of tables. The last records its version."""
+    bounds = [n for n, statement in enumerate(statements) if applied_versions.name in statement]
+    parts = (statements[start + 1 : end + 1] for start, end in pairwise(bounds))
+    return next(part for part in parts if f"'{tables.name}'" in part[-1])
 
-    On an empty table, all indexes look equally cheap to PostgreSQL, and it takes the newest. A cached
-    plan that looks up a key through another index would read the whole backlog for each key.
-    """
-    if not is_postgres(conn.dialect):
-        return
-    for table in tables.metadata.sorted_tables:
-        for index in table.indexes:
-            if index.unique:
-                index.drop(conn, checkfirst=False)
-                index.create(conn, checkfirst=False)
+
+def drop_all(conn: Connection, *table_sets: TableSet) -> None:
+    """Drop Landed's tables of any version, with all their rows."""
+    use_main_schema(conn.dialect)
+    for tables in table_sets:
+        for table in _list_tables(tables):
+            conn.execute(DropTable(table, if_exists=True))
+
+
+def _list_tables(tables: TableSet) -> list[Table]:
+    only_on_postgres = [order_changes] if tables is CORE else []
+    return [applied_versions, *tables.metadata.tables.values(), *only_on_postgres]
 
 
 def read_version(conn: Connection, tables: TableSet = CORE) -> int:
@@ -270,10 +281,12 @@ def check_privileges(conn: Connection, tables: TableSet, *, is_writing: bool = T
         return
     needed = ",".join(
         f"{table.name} {privilege}"
-        for table in (applied_versions, *tables.metadata.tables.values())
+        for table in _list_tables(tables)
         for privilege in (privileges_of(table) if is_writing else ["SELECT"])
     )
-    function = "landed_(claim|begin.*|has_.*)" if is_writing and tables is CORE else ""
+    function = (
+        "landed_(claim.*|block|unblock|begin.*|has_.*)" if is_writing and tables is CORE else ""
+    )
     missing = conn.execute(_MISSING_PRIVILEGES, {"needed": needed, "function": function}).all()
     if not missing:
         return

@@ -1,17 +1,20 @@
-"""The schema as SQL, for ``landed migrate --sql`` and Alembic.
+"""The schema as SQL. Every way to create or upgrade the application's tables runs these statements.
 
-The folder ``sql`` has one file per version, group of tables and dialect, and one with the grants of that
-version. They are stored instead of generated, so that a released version never changes. Statements
-are separated by a semicolon and an empty line.
+The folder ``sql`` has one file per version, group of tables and dialect, and one with the grants that the
+version adds. A group that a version does not change has no file. Statements are separated by a semicolon
+and an empty line. ``docs/development/schema.md`` has the rules for a new version.
 """
 
 from __future__ import annotations
 
+import re
 from importlib.resources import files
-from typing import Final
+from typing import Final, NamedTuple
 
 from landed._internal.errors import ConfigurationError
 
+VERSION: Final = 2
+"""The schema version of this release."""
 GROUPS: Final = {"postgresql": ("application", "log"), "sqlite": ("application",)}
 """The groups of tables by dialect. A log on SQLite is a separate file, which creates its own tables."""
 SEPARATOR: Final = ";\n\n"
@@ -19,14 +22,96 @@ ROLE: Final = ':"role"'
 """The placeholder in the files of grants, in the notation of psql."""
 _ROLE_BYTES_MAX: Final = 63
 
+TRANSACTION_SETTINGS: Final = (
+    "SET LOCAL statement_timeout = 0",
+    "SET LOCAL idle_in_transaction_session_timeout = '10s'",
+)
+"""For a transaction of an upgrade: it may wait for its lock, but a lost client must not keep that lock."""
+
+_SMALL_TABLE_BYTES: Final = 32 * 2**20
+"""An index on a table of this size, about 100,000 tasks, takes a fraction of a second to build."""
+_CONCURRENT_INDEX: Final = re.compile(
+    r"INDEX CONCURRENTLY IF NOT EXISTS (?P<index>\w+)\s+ON (?P<table>[\w.]+)"
+)
+_IS_VALID: Final = "(SELECT indisvalid FROM pg_catalog.pg_index WHERE indexrelid = pg_catalog.to_regclass('landed.{index}'))"
+_DROP_IF_INVALID: Final = f"""-- An interrupted build leaves an invalid index.
+DO $$ BEGIN
+  IF NOT {_IS_VALID} THEN
+    PERFORM landed.landed_lock('ACCESS EXCLUSIVE', '{{table}}');
+    DROP INDEX landed.{{index}};
+  END IF;
+END $$"""
+_REFUSE_IF: Final = """DO $$ BEGIN
+  IF {condition} THEN
+    RAISE 'Landed''s tables are too large to upgrade inside this transaction, which would block the application. '
+      'Run `landed migrate --database URL` first, and then repeat this migration.';
+  END IF;
+END $$"""
+
+
+class Phase(NamedTuple):
+    """A part of an upgrade that commits by itself."""
+
+    statements: list[str]
+    index_name: str | None = None
+    """The index that the only statement builds, outside a transaction."""
+
 
 def read_changes(dialect: str, group: str, version: int) -> list[str]:
     """Return the statements that bring a group of tables from the previous version to ``version``.
 
+    They can run in one transaction. They fail before they lock anything if a table is too large for that.
+
     Raises:
         ConfigurationError: The dialect, the group or the version does not exist.
     """
-    return _read(dialect, group, version, dialect)
+    statements = [
+        statement.replace("INDEX CONCURRENTLY", "INDEX")
+        for phase in read_phases(dialect, group, version)
+        for statement in phase.statements
+    ]
+    if condition := needs_phases_sql(dialect, group, version):
+        statements.insert(0, _REFUSE_IF.format(condition=condition))
+    return statements
+
+
+def read_phases(dialect: str, group: str, version: int) -> list[Phase]:
+    """Return the same change as ``read_changes``, in phases that build indexes without blocking writes.
+
+    The previous release can use the schema after each phase, and all of them can be repeated.
+    """
+    phases = [Phase([])]
+    for statement in _read(dialect, group, version, dialect):
+        if found := _CONCURRENT_INDEX.search(statement):
+            phases[-1].statements.append(_DROP_IF_INVALID.format(**found.groupdict()))
+            phases += [Phase([statement], found["index"]), Phase([])]
+        else:
+            phases[-1].statements.append(statement)
+    return [phase for phase in phases if phase.statements]
+
+
+def read_upgrade(dialect: str, group: str, version: int) -> list[str]:
+    """Return the statements of ``read_phases`` with ``BEGIN`` and ``COMMIT``, for a tool such as psql."""
+    begin = ["BEGIN IMMEDIATE"] if dialect == "sqlite" else ["BEGIN", *TRANSACTION_SETTINGS]
+    statements = []
+    for phase in read_phases(dialect, group, version):
+        statements += (
+            phase.statements if phase.index_name else [*begin, *phase.statements, "COMMIT"]
+        )
+    return statements
+
+
+def needs_phases_sql(dialect: str, group: str, version: int) -> str:
+    """Return an SQL condition that is true if a large table lacks an index of ``version``.
+
+    It is empty if the version adds no index to an existing table.
+    """
+    script = SEPARATOR.join(_read(dialect, group, version, dialect))
+    return "\n    OR ".join(
+        f"(pg_catalog.pg_relation_size('{table}') > {_SMALL_TABLE_BYTES}"
+        f" AND {_IS_VALID.format(index=index)} IS NOT TRUE)"
+        for index, table in _CONCURRENT_INDEX.findall(script)
+    )
 
 
 def read_grants(dialect: str, group: str, version: int, role: str) -> list[str]:
@@ -41,7 +126,9 @@ def read_grants(dialect: str, group: str, version: int, role: str) -> list[str]:
         raise ConfigurationError(f"{role!r} is not a role. Name the role of your application.")
     quoted = '"' + role.replace('"', '""') + '"'
     return [
-        statement.replace(ROLE, quoted) for statement in _read(dialect, group, version, "grants")
+        statement.replace(ROLE, quoted)
+        for number in range(1, version + 1)
+        for statement in _read(dialect, group, number, "grants")
     ]
 
 
@@ -51,10 +138,12 @@ def _read(dialect: str, group: str, version: int, kind: str) -> list[str]:
     if group not in GROUPS[dialect]:
         known_groups = " or ".join(map(repr, GROUPS[dialect]))
         raise ConfigurationError(f"There are no {group} tables on {dialect}. Use {known_groups}.")
-    file = files("landed.db") / "sql" / f"{version}.{group}.{kind}.sql"
-    if not file.is_file():
+    if version not in range(1, VERSION + 1):
         raise ConfigurationError(
             f"This release of Landed has no schema version {version!r}. Versions start at 1. For a "
             "later one, upgrade Landed."
         )
+    file = files("landed.db") / "sql" / f"{version}.{group}.{kind}.sql"
+    if not file.is_file():
+        return []
     return file.read_text(encoding="utf-8").removesuffix(";\n").split(SEPARATOR)

@@ -1,47 +1,45 @@
-"""The tables of the inbox, tasks, effects and operators."""
+"""The tables of the inbox, tasks, effects and operators.
+
+These definitions serve queries, and explain the columns and indexes. The files in ``sql`` create the tables,
+with their functions and triggers. A test compares both.
+"""
 
 from __future__ import annotations
 
 from typing import Any, Final
 
 from sqlalchemy import (
+    Boolean,
     CheckConstraint,
     Column,
     Index,
     Integer,
     LargeBinary,
+    MetaData,
     PrimaryKeyConstraint,
     Table,
     Text,
     UniqueConstraint,
+    false,
+    literal_column,
     text,
 )
 
-from landed.db.routines import (
-    DUPLICATE_FUNCTIONS,
-    ORDER_FUNCTION,
-    claim_function,
-    finishing_routines,
-    order_triggers,
-)
 from landed.db.types import (
     PREFIX,
+    SCHEMA,
     HashedText,
     blob,
-    create_function,
     flag,
-    forbid_column_updates,
-    forbid_deletes,
-    insert_random,
     metadata,
     number,
     partial_index,
     payload,
     payload_text,
-    set_storage_parameters,
     string,
     time,
     uuid,
+    withhold_privileges,
 )
 
 __all__ = [
@@ -58,6 +56,7 @@ __all__ = [
     "markers",
     "meta",
     "metadata",
+    "order_changes",
     "order_heads",
     "projection_cursors",
     "projection_versions",
@@ -141,9 +140,6 @@ Index(
     *receipts.c["tenant", "disposition", "receipt_id"],
     **partial_index(f"tenant IS NOT NULL AND {UNHANDLED_RECEIPTS}"),
 )
-forbid_column_updates(
-    receipts, [], erasable=["body"], when="OLD.disposition IN ('quarantined','rejected')"
-)
 
 
 receipt_conflicts: Final = Table(
@@ -184,13 +180,6 @@ Index(
     PREFIX + "quarantine_open",
     quarantine.c.opened_at,
     **partial_index("decision = 'open'"),
-)
-forbid_deletes(quarantine, when="OLD.decision = 'open'")
-forbid_column_updates(
-    quarantine,
-    ["receipt_id", "reason", "owner", "opened_at"],
-    erasable=[],
-    blankable=["detail"],
 )
 
 replays: Final = Table(
@@ -249,7 +238,6 @@ DIGEST_KEY: Final = "digest_key"
 """The secret key for digests, unless the application supplies its own."""
 FEED_CURSOR: Final = "feed_cursor/"
 """The prefix of each feed's position, which is updated in the transaction that stores its events."""
-insert_random(meta, INSTALLATION, DIGEST_KEY)
 
 
 lineage: Final = Table(
@@ -318,6 +306,8 @@ tasks: Final = Table(
     payload_text("last_error", nullable=True),
     string("error_location", nullable=True),
     string("traceparent", nullable=True),
+    # Set while an earlier row has the same order key. See worker/store/blocking.py.
+    Column("is_blocked", Boolean, nullable=False, server_default=false()),
     CheckConstraint(f"kind IN ({_TASK_KINDS},'effect','placeholder')", name=PREFIX + "tasks_kind"),
     CheckConstraint("state IN ('queued','parked')", name=PREFIX + "tasks_state"),
 )
@@ -333,6 +323,18 @@ Index(
     PREFIX + "tasks_tenant_due",
     *tasks.c["queue", "function", "tenant", "ready_at"],
     **partial_index("tenant IS NOT NULL"),
+)
+CLAIM_ORDER: Final = tasks.c.ready_at + literal_column("0")
+"""Only the next two indexes have this expression, so the planner cannot give a claim the complete ones."""
+FREE_TASKS: Final = "NOT is_blocked"
+Index(
+    PREFIX + "tasks_free", *tasks.c["queue", "function"], CLAIM_ORDER, **partial_index(FREE_TASKS)
+)
+Index(
+    PREFIX + "tasks_tenant_free",
+    *tasks.c["queue", "function", "tenant"],
+    CLAIM_ORDER,
+    **partial_index(f"tenant IS NOT NULL AND {FREE_TASKS}"),
 )
 Index(
     PREFIX + "tasks_order",
@@ -356,13 +358,18 @@ Index(
     *tasks.c["tenant", "kind", "function", "state", "task_id"],
     **partial_index("tenant IS NOT NULL AND state IS NOT NULL"),
 )
-# Rows are claimed, updated and deleted within moments, so vacuum aggressively.
-set_storage_parameters(
-    tasks,
-    "fillfactor = 70, autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 1000,"
-    " autovacuum_analyze_scale_factor = 0, autovacuum_analyze_threshold = 5000,"
-    " autovacuum_vacuum_cost_delay = 0",
+
+order_changes: Final = Table(
+    PREFIX + "order_changes",
+    MetaData(SCHEMA),
+    string("queue"),
+    flag("is_arrival"),
+    uuid("change_id"),
+    string("order_domain"),
+    string("order_key"),
+    PrimaryKeyConstraint("queue", "is_arrival", "change_id"),
 )
+"""The order keys that a claim has yet to look at. Only PostgreSQL has this table, so ``metadata`` lacks it."""
 
 finished_tasks: Final = Table(
     PREFIX + "finished_tasks",
@@ -399,9 +406,6 @@ Index(
     *finished_tasks.c["tenant", "kind", "function", "state", "finished_at", "task_id"],
     **partial_index("tenant IS NOT NULL"),
 )
-finished_tasks.add_is_dependent_on(tasks)
-for _statement in finishing_routines(COMMON_TASK_COLUMNS):
-    create_function(finished_tasks, _statement)
 
 effects: Final = Table(
     PREFIX + "effects",
@@ -524,22 +528,6 @@ Index(
     *effects.c["tenant", "function", "state", "finished_at", "effect_id"],
     **partial_index("tenant IS NOT NULL"),
 )
-forbid_column_updates(
-    effects,
-    [
-        "effect_id",
-        "api",
-        "function",
-        "payload_form",
-        "fingerprint",
-        "idempotency_key",
-        "tenant",
-        "created_at",
-    ],
-    erasable=["payload", "effect_key"],
-)
-set_storage_parameters(effects, "fillfactor = 85")
-create_function(tasks, claim_function(tasks, receipts, effects))
 
 effect_causes: Final = Table(
     PREFIX + "effect_causes",
@@ -615,18 +603,6 @@ order_heads: Final = Table(
     time("confirmed_at", nullable=True),
     PrimaryKeyConstraint("order_domain", "order_key"),
 )
-
-order_heads.add_is_dependent_on(tasks)
-order_heads.add_is_dependent_on(effects)
-for _statement in (
-    ORDER_FUNCTION,
-    "REVOKE EXECUTE ON FUNCTION landed.landed_take_position FROM PUBLIC",
-    *order_triggers(
-        tasks.name, "NEW.key IS NOT NULL AND NEW.order_key IS NOT NULL AND NEW.order_seq IS NULL"
-    ),
-    *order_triggers(effects.name, "NEW.order_key IS NOT NULL"),
-):
-    create_function(order_heads, _statement)
 
 
 functions: Final = Table(
@@ -713,13 +689,7 @@ audit_log: Final = Table(
     string("after"),
     time("at"),
 )
-forbid_deletes(audit_log)
-forbid_column_updates(
-    audit_log,
-    ["action_id", "actor", "action", "subject", "at"],
-    erasable=[],
-    blankable=["reason", "before", "after"],
-)
+withhold_privileges(audit_log, "DELETE")
 Index(PREFIX + "audit_log_subject", audit_log.c.subject, audit_log.c.at)
 Index(PREFIX + "audit_log_newest", audit_log.c.at)
 
@@ -735,9 +705,7 @@ markers: Final = Table(
     sqlite_with_rowid=False,
 )
 """What deduplication needs of the events, effects and jobs that retention has deleted."""
-forbid_deletes(markers)
-for _function in DUPLICATE_FUNCTIONS:
-    create_function(markers, _function)
+withhold_privileges(markers, "DELETE")
 
 
 stats: Final = Table(

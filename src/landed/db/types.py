@@ -1,11 +1,8 @@
-"""Column types, triggers and the schema name, for both SQLite and PostgreSQL.
-
-The triggers protect stored records from changes, including those made with manual SQL.
-"""
+"""Column types, privileges and the schema name, for both SQLite and PostgreSQL."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from functools import lru_cache
 from hashlib import blake2b, sha256
 from typing import Any, Final
@@ -13,7 +10,6 @@ from uuid import UUID
 
 from msgspec import convert
 from sqlalchemy import (
-    DDL,
     BigInteger,
     Boolean,
     Column,
@@ -24,7 +20,6 @@ from sqlalchemy import (
     Table,
     Text,
     Uuid,
-    event,
     inspect,
     text,
 )
@@ -32,9 +27,7 @@ from sqlalchemy.schema import CreateSchema
 from sqlalchemy.types import TypeDecorator
 
 from landed._internal.keys import (
-    MARK,
     PLACE_BYTES,
-    TEXT_MARK,
     BoundPayload,
     StoredPayload,
     UnreadablePayload,
@@ -206,44 +199,7 @@ def use_main_schema(dialect: Dialect) -> None:
         vars(preparer)["quote_schema"] = lambda name: "main" if name == SCHEMA else quote(name)
 
 
-# --- Triggers and storage parameters
-
-_REJECT_FUNCTION = f"""CREATE OR REPLACE FUNCTION {SCHEMA}.landed_reject() RETURNS trigger LANGUAGE plpgsql AS $$
-BEGIN RAISE USING MESSAGE = TG_ARGV[0], ERRCODE = 'integrity_constraint_violation'; END
-$$"""
-
-
-def register_trigger_function(metadata: MetaData) -> None:
-    """Make ``metadata.create_all`` create the PostgreSQL function that protects immutable rows.
-
-    Triggers call this function to reject a forbidden update or delete.
-    """
-    _add_ddl(metadata, "before_create", "postgresql", _REJECT_FUNCTION)
-
-
-def create_function(table: Table, definition: str) -> None:
-    """Create a PostgreSQL function together with a table."""
-    _add_ddl(table, "after_create", "postgresql", definition)
-
-
-def set_storage_parameters(table: Table, settings: str) -> None:
-    """Set PostgreSQL storage parameters for a table when it is created."""
-    _add_ddl(table, "after_create", "postgresql", f"ALTER TABLE %(fullname)s SET ({settings})")
-
-
-def insert_random(table: Table, *names: str) -> None:
-    """Fill a new table of ``(name, value)`` with 64 random hexadecimal digits for each name.
-
-    The database generates them, so that printed SQL contains no secret.
-    """
-    uuids = " || ".join(["uuid_send(gen_random_uuid())"] * 3)  # 122 random bits each
-    for dialect, value in (
-        ("postgresql", f"encode(sha256({uuids}), 'hex')"),
-        ("sqlite", "lower(hex(randomblob(32)))"),
-    ):
-        for name in names:
-            statement = f"INSERT INTO %(fullname)s (name, value) VALUES ('{name}', {value})"  # noqa: S608
-            _add_ddl(table, "after_create", dialect, statement)
+# --- Privileges
 
 
 def privileges_of(table: Table) -> tuple[str, ...]:
@@ -261,85 +217,9 @@ def withhold_privileges(table: Table, *privileges: str) -> None:
     table.info["withheld"] = (*table.info.get("withheld", ()), *privileges)
 
 
-def forbid_deletes(table: Table, *, when: str | None = None) -> None:
-    """Add a trigger that rejects deleting a row. ``when`` limits it with an SQL condition on ``OLD``."""
-    if when is not None:
-        _add_trigger(table, "no_delete", "DELETE", f"WHEN ({when})", "open rows are never deleted")
-        return
-    _add_trigger(table, "no_delete", "DELETE", "", "rows are never deleted")
-    withhold_privileges(table, "DELETE")
-
-
-def forbid_column_updates(
-    table: Table,
-    columns: Sequence[str],
-    *,
-    erasable: Sequence[str],
-    blankable: Sequence[str] = (),
-    when: str = "",
-) -> None:
-    """Add a trigger that rejects updates to some columns.
-
-    Args:
-        table: The table.
-        columns: Columns that must never change.
-        erasable: Columns that may only be set to NULL or re-encrypted.
-        blankable: Text columns that may only be set to an empty string or re-encrypted.
-        when: An SQL condition that selects the protected rows. By default, all rows are protected.
-    """
-    # "{differs}" is replaced with the dialect's NULL-safe inequality operator.
-    violations = [f"NEW.{name} {{differs}} OLD.{name}" for name in columns]
-    violations += [
-        f"(NEW.{name} {{differs}} OLD.{name} AND NEW.{name} IS NOT NULL{_unless_protected(table, name)})"
-        for name in erasable
-    ]
-    violations += [
-        f"(NEW.{name} {{differs}} OLD.{name} AND NEW.{name} <> ''{_unless_protected(table, name)})"
-        for name in blankable
-    ]
-    condition = " OR ".join(violations)
-    _add_trigger(
-        table,
-        "immutable",
-        f"UPDATE OF {', '.join([*columns, *erasable, *blankable])}",
-        f"WHEN ({when} AND ({condition}))" if when else f"WHEN ({condition})",
-        "these columns are immutable; a payload may only be erased",
-    )
-
-
-def _unless_protected(table: Table, name: str) -> str:
-    match table.c[name].type:
-        case Payload():
-            return f" AND substr(NEW.{name}, 1, {len(MARK)}) <> {{mark}}"
-        case PayloadText():
-            return f" AND substr(NEW.{name}, 1, {len(TEXT_MARK)}) <> '{TEXT_MARK}'"
-        case _:
-            return ""
-
-
-def _add_trigger(table: Table, name: str, operation: str, condition: str, reason: str) -> None:
-    begin = f"CREATE TRIGGER {table.name}_{name} BEFORE {operation} ON %(fullname)s FOR EACH ROW"
-    message = f"'{table.name}: {reason}'"
-    on_sqlite = f"{begin} {condition} BEGIN SELECT RAISE(ABORT, {message}); END"
-    on_postgres = f"{begin} {condition} EXECUTE FUNCTION {SCHEMA}.landed_reject({message})"
-    _add_ddl(table, "after_create", "sqlite", _for_dialect(on_sqlite, "IS NOT", f"x'{MARK.hex()}'"))
-    on_postgres = _for_dialect(on_postgres, "IS DISTINCT FROM", f"'\\x{MARK.hex()}'::bytea")
-    _add_ddl(table, "after_create", "postgresql", on_postgres)
-
-
-def _for_dialect(statement: str, differs: str, mark: str) -> str:
-    return statement.replace("{differs}", differs).replace("{mark}", mark)
-
-
-def _add_ddl(target: MetaData | Table, when: str, dialect: str, statement: str) -> None:
-    ddl = DDL(statement).execute_if(dialect=dialect)  # type: ignore[no-untyped-call]  # SQLAlchemy's
-    event.listen(target, when, ddl)
-
-
 # --- Column constructors
 
 metadata: Final = MetaData(SCHEMA)
-register_trigger_function(metadata)
 
 
 def partial_index(where: str) -> dict[str, Any]:

@@ -1,4 +1,4 @@
-"""Creates, empties and drops Landed's tables on a Django connection."""
+"""Creates, upgrades, empties and drops Landed's tables on a Django connection."""
 
 from __future__ import annotations
 
@@ -8,10 +8,10 @@ from django.db import router, transaction
 from django.db.migrations.operations.base import Operation
 from sqlalchemy import Table
 
-from landed.db import migrations, scripts
+from landed.db import migrations, scripts, upgrades
 from landed.db.tables import FEED_CURSOR, meta
 from landed.db.types import PREFIX, SCHEMA
-from landed.frameworks.django.connection import VENDORS, Wrapper, borrow
+from landed.frameworks.django.connection import VENDORS, Wrapper, borrow, create_pool, django_errors
 from landed.idempotency.tables import TABLES
 
 TABLE_SETS: Final = (migrations.CORE, TABLES)
@@ -31,7 +31,7 @@ class CreateTables(Operation):  # type: ignore[misc]
         if not router.allow_migrate(wrapper.alias, app_label):
             return
         if not editor.collect_sql:
-            migrate(wrapper)
+            migrate(wrapper, version=1)
         elif wrapper.vendor in VENDORS:
             statements = scripts.read_changes(wrapper.vendor, "application", 1)
             editor.collected_sql += [f"{statement};" for statement in statements]
@@ -50,21 +50,51 @@ class CreateTables(Operation):  # type: ignore[misc]
         return "Create Landed's tables"
 
 
-def migrate(wrapper: Wrapper) -> None:
+class UpgradeTables(Operation):  # type: ignore[misc]
+    """The migration operation for a later schema version. Its migration must have ``atomic = False``."""
+
+    def __init__(self, version: int) -> None:
+        self.version = version
+
+    def state_forwards(self, app_label: str, state: Any) -> None:
+        """Change no state, because the tables have no models."""
+
+    def database_forwards(self, app_label: str, editor: Any, *_: object) -> None:
+        """Upgrade the tables beside traffic, or only collect the SQL."""
+        wrapper = editor.connection
+        if wrapper.vendor not in VENDORS or not router.allow_migrate(wrapper.alias, app_label):
+            return
+        if editor.collect_sql:
+            statements = scripts.read_upgrade(wrapper.vendor, "application", self.version)
+            editor.collected_sql += [f"{statement};" for statement in statements]
+        elif wrapper.vendor == "sqlite" or wrapper.in_atomic_block:
+            with transaction.atomic(wrapper.alias), borrow(wrapper.alias) as conn:
+                migrations.migrate_within(conn, migrations.CORE, self.version)
+        else:
+            with django_errors(wrapper):
+                upgrades.upgrade(create_pool(wrapper.alias, 1), self.version)
+
+    def database_backwards(self, app_label: str, editor: Any, *_: object) -> None:
+        """Change nothing, because the previous release works on the new schema."""
+
+    def describe(self) -> str:
+        """Return the description for ``migrate --plan``."""
+        return f"Upgrade Landed's tables to schema version {self.version}"
+
+
+def migrate(wrapper: Wrapper, version: int | None = None) -> None:
     """Create or upgrade Landed's tables. Do nothing unless the database is PostgreSQL or SQLite."""
     if wrapper.vendor in VENDORS:
         with transaction.atomic(wrapper.alias), borrow(wrapper.alias) as conn:
             for table_set in TABLE_SETS:
-                migrations.migrate_within(conn, table_set)
+                migrations.migrate_within(conn, table_set, version)
 
 
 def drop(wrapper: Wrapper) -> None:
     """Drop Landed's tables, with all their rows."""
     if wrapper.vendor in VENDORS:
         with transaction.atomic(wrapper.alias), borrow(wrapper.alias) as conn:
-            for table_set in TABLE_SETS:
-                table_set.metadata.drop_all(conn, checkfirst=False)
-            migrations.applied_versions.drop(conn)
+            migrations.drop_all(conn, *TABLE_SETS)
 
 
 def flush_statements(wrapper: Wrapper) -> list[str]:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Any, Final
+from typing import Final
 from weakref import WeakSet
 
 from sqlalchemy import (
@@ -22,7 +22,7 @@ from sqlalchemy import (
 )
 
 from landed._internal.keys import get_encryption_keys
-from landed.db.connection import failure_of
+from landed.db.connection import connect_separately
 from landed.db.deadlines import Deadline, server_of
 from landed.db.journal import warn_about_journal
 from landed.db.migrations import (
@@ -92,7 +92,7 @@ _CREATION: Final = Allowance("creating tables", 1)
 
 
 def create_tables(conn: Connection) -> None:
-    """Create or upgrade the tables in the caller's transaction. Concurrent calls are safe.
+    """Create the tables in the caller's transaction. Concurrent calls are safe.
 
     Raises:
         IncompatibleStorageError: A newer version of Landed created the tables.
@@ -132,29 +132,9 @@ def ensure_tables(conn: Connection, *, auto_migrate: bool, is_inline: bool) -> N
         return
     with _CREATION.hold(Priority.NORMAL, server_of(engine).timeout_s):
         if not are_tables_known(engine):
-            _create_separately(engine)
+            with Deadline(engine), connect_separately(engine) as own, own.begin():
+                create_tables(own)
             remember_tables(engine)
-
-
-def _create_separately(engine: Engine) -> None:
-    pool = engine.pool.recreate()
-    try:
-        with Deadline(engine), _connect(engine, pool) as conn:
-            # Not as an option: SQLAlchemy fails to restore a level spelled like "REPEATABLE_READ".
-            driver: Any = conn.connection.dbapi_connection
-            engine.dialect.set_isolation_level(driver, "READ COMMITTED")
-            with conn.begin():
-                create_tables(conn)
-    finally:
-        pool.dispose()
-
-
-def _connect(engine: Engine, pool: Pool) -> Connection:
-    try:
-        return Connection(engine, pool.connect())
-    except (engine.dialect.loaded_dbapi.Error, OSError) as e:  # a pool does not wrap them
-        failure = ConnectionError(f"no usable connection ({e!r})")
-        raise failure_of(failure, is_committing=False) from failure
 
 
 def are_tables_known(engine: Engine) -> bool:

@@ -6,6 +6,7 @@ It never resolves an unknown outcome and never causes an effect to be sent.
 from __future__ import annotations
 
 import asyncio
+import logging
 from functools import partial
 from typing import Final
 from uuid import UUID
@@ -33,9 +34,15 @@ from landed.worker.dispatch.context import WorkerContext
 from landed.worker.dispatch.dispatcher import ConditionalLoop
 from landed.worker.dispatch.stalls import excluding_from_round
 from landed.worker.execution.cron import forget_removed_schedules
+from landed.worker.store import blocking
 from landed.worker.store.tasks import HANDLE_QUEUE, queue_of
 
 BATCH: Final = 100
+_UNBLOCKED: Final = (
+    "The task %s was blocked without a predecessor, and can now run. Unless Landed's tables were "
+    "changed with their triggers disabled, please report this as a bug."
+)
+_LOG: Final = logging.getLogger("landed.blocking")
 
 
 class Housekeeper(ConditionalLoop):
@@ -60,6 +67,7 @@ class Housekeeper(ConditionalLoop):
         self._shares_one_writer = not worker_context.database.is_postgres
         self._gauged_ms: float | None = None
         self._last_checked_id: UUID | None = None
+        self._last_checked_key = blocking.OrderKey()
 
     def condition(self, parts: StatementParts) -> ColumnElement[bool]:
         """Return a SQL condition that is true if an effect is past its deadline."""
@@ -75,6 +83,7 @@ class Housekeeper(ConditionalLoop):
             forget = partial(forget_removed_schedules, registry=self._worker_context.registry)
             await self._worker_context.database.transact(forget)
             await self._report_gauges()
+            changed += await self._unblock_stranded()
             changed += await unknown_requests.sweep(self._worker_context.database)
         if self._is_due(self._swept_ms, self._worker_context.worker_settings.sweep_every_s):
             # A sweep may be long, and each of its batches has a deadline.
@@ -86,6 +95,17 @@ class Housekeeper(ConditionalLoop):
         apis = effects_of(self._worker_context.registry).apis
         handlers = releases.report_unclaimed(db, self._functions, limit=10 * BATCH)
         return handlers + releases.report_unclaimed_effects(db, apis, limit=BATCH)
+
+    async def _unblock_stranded(self) -> int:
+        database = self._worker_context.database
+        await database.transact(blocking.consume_changes, by_key=True, is_read_committed=True)
+        check = partial(blocking.unblock_stranded, after=self._last_checked_key)
+        ids, self._last_checked_key = await database.transact(
+            check, by_key=True, is_read_committed=True
+        )
+        for task_id in ids:
+            _LOG.warning(_UNBLOCKED, task_id)
+        return len(ids)
 
     # --- Deadlines
 

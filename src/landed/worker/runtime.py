@@ -573,7 +573,7 @@ class Runtime:
         return nullcontext() if self.tenants is None else as_login_role(conn, restricted_role(conn))
 
     def numbers_at_commit(self, tx: Tx) -> bool:
-        """Return whether ordered work gets its position at the commit (see ``db/routines.py``).
+        """Return whether ordered work gets its position at the commit (see ``landed_take_position``).
 
         SQLite has one writer, so it cannot deadlock. A test's transaction may never commit.
         """

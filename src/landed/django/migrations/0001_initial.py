@@ -1,4 +1,4 @@
-"""Create Landed's tables. A release that changes them adds a migration that calls ``migrate`` again."""
+"""Create Landed's tables, at schema version 1."""
 
 from django.db import migrations, models
 

@@ -379,7 +379,7 @@ class OrderedEffect:
     version: int | None
     policy: OrderPolicy
     is_numbered_at_commit: bool = False
-    """Whether a trigger locks the order key, and assigns a missing version (``db/routines.py``)."""
+    """Whether a trigger locks the order key, and assigns a missing version (``landed_take_position``)."""
 
 
 def _take_version(conn: Connection, order: OrderedEffect) -> int | None:

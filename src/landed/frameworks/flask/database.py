@@ -17,7 +17,6 @@ from typing import Any, Final, Self
 import flask
 from sqlalchemy import Connection, Engine, MetaData, event, inspect
 from sqlalchemy.orm import Session, sessionmaker
-from sqlalchemy.schema import DropTable
 
 from landed._internal.errors import ConfigurationError, LandedError
 from landed.db import migrations
@@ -184,10 +183,7 @@ class FlaskDatabase:
             return
         if self._current_app() is None or conn.engine.url != self.engine.url:
             return
-        for table_set in (migrations.CORE, TABLES):
-            if migrations.read_version(conn, table_set):
-                table_set.metadata.drop_all(conn, checkfirst=False)
-        conn.execute(DropTable(migrations.applied_versions, if_exists=True))
+        migrations.drop_all(conn, migrations.CORE, TABLES)
         for app in self._apps:
             forget_tables(app.extensions[_ENGINE])
         self._on_switch()

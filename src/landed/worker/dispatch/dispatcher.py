@@ -10,7 +10,7 @@ import asyncio
 import logging
 from abc import ABC, abstractmethod
 from collections import Counter, defaultdict
-from collections.abc import AsyncIterator, Callable, Iterable, Mapping, Sequence
+from collections.abc import AsyncIterator, Iterable, Mapping, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from functools import partial
 from itertools import takewhile
@@ -61,8 +61,6 @@ _POLLS_PER_CHECK: Final = 2
 """The conditions of all ``ConditionalLoop`` objects are checked at every second poll."""
 _RECORD_CUT_OFF_S: Final = 2.0
 """How long a shutdown waits to record what it has cut off. Otherwise that is recovered as after a crash."""
-_SLOW_CLAIM_S: Final = 0.1
-"""An empty claim that takes longer has scanned many tasks that wait for their order key."""
 
 
 class ConditionalLoop(ABC):
@@ -244,6 +242,8 @@ class QueueRunner(ABC, Generic[T]):
             request = replace(request, limit=min(limit, request.limit))
         request = await self._tenant_turns.plan(self.database, request)
         claimed = await _claim(self.database, {self.name: request}, self.owner)
+        while claimed.has_more and not claimed.claims:
+            claimed = await _claim(self.database, {self.name: request}, self.owner)
         if self._set_paused(claimed.paused) and not claimed.claims:
             return await self.take(limit)
         ordered_claims = self._tenant_turns.record(request, claimed.claims)
@@ -575,8 +575,7 @@ class Dispatcher:
 
     async def _dispatch(self) -> float:
         """Claim tasks from all queues and start them. Return the seconds until the next poll."""
-        clock: Callable[[], float] = asyncio.get_running_loop().time
-        started_s = clock()
+        started_s = asyncio.get_running_loop().time()
         requests: dict[str, ClaimRequest] = {}
         for runner in self._runners:
             runner._has_missed_claim = runner._is_loading
@@ -597,7 +596,7 @@ class Dispatcher:
                 await self._plan_turns(requests)
                 self._claimed_at_s = started_s
                 owner = self._runners[0].owner
-                claims, next_due_s, paused = await _claim(self._database, requests, owner)
+                claims, next_due_s, paused, _ = await _claim(self._database, requests, owner)
                 wait_for_due_s = next_due_s
                 for runner in self._runners:
                     if runner._set_paused(paused):  # a resumed scope may have due tasks
@@ -626,10 +625,6 @@ class Dispatcher:
                 self._refill(runner)  # tasks may have finished during the claim
         if by_queue:
             await asyncio.sleep(0)  # a runner that loads without a query can join the next claim
-        elif clock() - started_s > _SLOW_CLAIM_S:
-            can_refill = any(runner._can_refill() for runner in self._runners)
-            if not can_refill:  # pause, so that slow and empty claims do not follow each other
-                await self._run.sleep(min(clock() - started_s, self._run.poll_s) / 2)
         return min(wait_s for wait_s in waits if wait_s is not None)
 
     async def _plan_turns(self, requests: dict[str, ClaimRequest]) -> None:

@@ -22,7 +22,7 @@ from sqlalchemy import Select, func, literal_column, select
 from landed.db.connection import AppConnection
 from landed.db.database import Database
 from landed.db.statements import NUMBER, TEXT, Prepared, StatementParts
-from landed.db.tables import tasks
+from landed.db.tables import CLAIM_ORDER, tasks
 from landed.worker.store.claims import Claim, ClaimRequest, is_due, select_due
 
 _PROBES: Final = 64
@@ -134,7 +134,7 @@ def _build_tenants(parts: StatementParts) -> Select[*tuple[Any, ...]]:
         tasks.c.function == parts["function"],
         is_due(select(parts.now).scalar_subquery()),
     )
-    is_unowned = oldest.order_by(tasks.c.ready_at).limit(literal_one).scalar_subquery()
+    is_unowned = oldest.order_by(CLAIM_ORDER).limit(literal_one).scalar_subquery()
     tenants = select(visited.c.tenant, count, is_unowned.label("is_oldest_unowned"))
     return tenants.where(visited.c.tenant.is_not(None)).order_by(visited.c.place)
 

@@ -31,6 +31,7 @@ from sqlalchemy import (
     literal_column,
     or_,
     select,
+    text,
     tuple_,
     update,
 )
@@ -49,9 +50,10 @@ from landed.db.statements import (
     distinct_pairs,
     run_steps,
 )
-from landed.db.tables import effects, receipts, tasks
+from landed.db.tables import CLAIM_ORDER, FREE_TASKS, effects, receipts, tasks
 from landed.db.types import check_row
 from landed.worker.store import failed_attempts
+from landed.worker.store.blocking import HAS_PREDECESSOR, PAGE, block
 from landed.worker.store.pauses import read_pauses
 from landed.worker.store.tasks import HANDLE_QUEUE, NO_LEASE, TaskRow, find_unlocked, record_failure
 
@@ -62,6 +64,9 @@ EXPIRED_LEASES_MAX: Final = 10
 """After this many consecutive expired leases, an incident is opened."""
 _EXPIRED_LEASES: Final = tasks.c.expired_leases + case((tasks.c.lease_token.is_(None), 0), else_=1)
 """Includes the current lease, since a leased row is claimed again only after its lease has expired."""
+_CANDIDATE: Final = tasks.c.ready_at, tasks.c.task_id, HAS_PREDECESSOR.label("is_behind")
+_SOON_S: Final = 0.1
+"""The pause between two pages on SQLite, in which a waiting writer gets the lock."""
 
 
 class QueueEntry(Struct, frozen=True, gc=False):
@@ -142,6 +147,8 @@ class ClaimResult(NamedTuple):
     """The seconds until the next delayed task is due, or ``None`` if there is none."""
     paused: frozenset[str]
     """The paused scopes. The worker releases the claimed tasks that belong to them."""
+    has_more: bool = False
+    """Whether the claim has blocked or unblocked a page of tasks, so that another claim may find more."""
 
 
 # --- Adding ---------------------------------------------------------------------------------------
@@ -207,13 +214,14 @@ def claim_all(db: AppConnection, requests: ClaimRequests, *, owner: str) -> Clai
         rows: list[Any] = list(_CLAIM.execute(db, requests=encoded, owner=owner, token=token))
         # Two kinds of rows have no task: one carries the time until the next is due, and others a pause.
         next_due_s = next((row.ready_at / 1_000_000 for row in rows if row.queue is None), None)
+        has_more = any(row.claims for row in rows if row.queue is None)
         paused = frozenset(row.queue for row in rows if row.ready_at is None)
         rows = [row for row in rows if row.task_id is not None]
     else:
-        rows, next_due_s = _claim_on_sqlite(db, requests, owner, token)
+        rows, next_due_s, has_more = _claim_on_sqlite(db, requests, owner, token)
         paused = frozenset(read_pauses(db.conn))
     claims = [_claim_of(row, token) for row in sorted(rows, key=itemgetter(0))]
-    return ClaimResult(claims, next_due_s, paused)
+    return ClaimResult(claims, next_due_s, paused, has_more)
 
 
 _CLAIMED_COLUMNS: Final = (
@@ -263,13 +271,24 @@ _CLAIM: Final = Prepared(_build_claim, requests=TEXT, owner=TEXT, token=ID)
 
 def _claim_on_sqlite(
     db: AppConnection, requests: ClaimRequests, owner: str, token: UUID
-) -> tuple[list[Any], float | None]:
+) -> tuple[list[Any], float | None, bool]:
     heads = _requested_heads(db, requests)
     candidates: dict[str, list[tuple[int, int, UUID]]] = {}
+    has_more = False
     for head in heads:
         if head.has_due:
-            ranked = _rank_due(db, head.queue, head.function, requests[head.queue])
-            candidates.setdefault(head.queue, []).extend(ranked)
+            ranks = _rank_due(db, head.queue, head.function, requests[head.queue])
+            if any(row.is_behind for row in ranks):
+                # Unmarked tasks with a predecessor have taken the places of free ones.
+                page = _DUE.execute(db, queue=head.queue, function=head.function, limit=PAGE)
+                block(db, {row.task_id for row in (*ranks, *page) if row.is_behind})
+                ranks = _rank_due(db, head.queue, head.function, requests[head.queue])
+                has_more |= any(row.is_behind for row in ranks)
+            candidates.setdefault(head.queue, []).extend(
+                (rank, row.ready_at, row.task_id)
+                for row, rank in ranks.items()
+                if not row.is_behind
+            )
     rows: list[Any] = []
     for queue, ranked in candidates.items():
         request = requests[queue]
@@ -278,13 +297,13 @@ def _claim_on_sqlite(
         leased = _LEASE.execute(db, ids=ids, owner=owner, token=token, lease_us=request.lease_us)
         by_id = {row.task_id: row for row in leased}
         rows += [by_id[task_id] for task_id in ids]
-    return rows, _next_due_s(heads)
+    return rows, _SOON_S if has_more else _next_due_s(heads), has_more
 
 
 def _rank_due(
     db: AppConnection, queue: str, function: str, request: ClaimRequest
-) -> list[tuple[int, int, UUID]]:
-    """Return the rank, the due time and the id of each task of a function that a claim may take."""
+) -> dict[Any, int]:
+    """Return the rank of each row of a function that a claim may take, unless it has a predecessor."""
     limit = request.limit_of(function)
     tenants = request.tenants.get(function, ())
     held = request.held.get(function, 0)
@@ -300,7 +319,7 @@ def _rank_due(
     # The oldest tasks fill the rest of the limit, and rank behind the tenants' shares.
     first_rank = held + limit if tenants else held
     ranks |= {row: rank for rank, row in enumerate(unranked, first_rank)}
-    return [(rank, row.ready_at, row.task_id) for row, rank in ranks.items()]
+    return ranks
 
 
 def peek(db: AppConnection, requests: ClaimRequests) -> ClaimResult | None:
@@ -332,16 +351,12 @@ def _next_due_s(heads: Sequence[Any]) -> float | None:
 
 
 def is_due(now_us: ColumnElement[int]) -> ColumnElement[bool]:
-    """Return a SQL condition for rows that are due, not leased, and first with their order key."""
-    head = tasks.alias("head")
-    is_same = (head.c[name] == tasks.c[name] for name in ("order_key", "order_domain", "queue"))
-    first_seq = select(func.min(head.c.order_seq)).where(*is_same)
-    is_blocked = tasks.c.order_seq > first_seq.correlate(tasks).scalar_subquery()
+    """Return a SQL condition for rows that are due, not leased, and not marked as blocked."""
     return and_(
-        tasks.c.ready_at <= now_us,
+        text(FREE_TASKS),
+        now_us >= CLAIM_ORDER,
         or_(tasks.c.lease_until.is_(None), tasks.c.lease_until < now_us),
         tasks.c.run_lock.is_(None),
-        or_(tasks.c.order_key.is_(None), ~func.coalesce(is_blocked, False)),
     )
 
 
@@ -352,11 +367,11 @@ def select_due(parts: StatementParts, tenant: ColumnElement[str]) -> Select[*tup
     is_own = tasks.c.tenant == tenant
     if parts.is_postgres:  # with an equality, the planner could choose the index without the tenant
         is_own = (tasks.c.tenant >= tenant) & (
-            tuple_(tasks.c.tenant, tasks.c.ready_at) <= tuple_(tenant, now)
+            tuple_(tasks.c.tenant, CLAIM_ORDER) <= tuple_(tenant, now)
         )
     has_function = tasks.c.queue == parts["queue"], tasks.c.function == parts["function"]
-    due = select(tasks.c.ready_at, tasks.c.task_id).where(*has_function, is_own, is_due(now))
-    return due.order_by(tasks.c.tenant, tasks.c.ready_at)
+    due = select(*_CANDIDATE).where(*has_function, is_own, is_due(now))
+    return due.order_by(tasks.c.tenant, CLAIM_ORDER)
 
 
 def _build_heads(parts: StatementParts) -> Select[Any]:
@@ -375,13 +390,13 @@ _FUNCTIONS: Final = Prepared(lambda _: distinct_pairs(tasks, "queue", "function"
 _HEADS: Final = Prepared(_build_heads)
 _DUE: Final = Prepared(
     lambda parts: (
-        select(tasks.c.ready_at, tasks.c.task_id)
+        select(*_CANDIDATE)
         .where(
             tasks.c.queue == parts["queue"],
             tasks.c.function == parts["function"],
             is_due(parts.now),
         )
-        .order_by(tasks.c.ready_at)
+        .order_by(CLAIM_ORDER)
         .limit(parts["limit"])
     ),
     queue=TEXT,
