@@ -370,6 +370,26 @@ async def test_a_removed_projection_starts_again_at_the_beginning_of_the_log(app
         assert (new.lines(), new.problems()) == ([("a", 1)], [])
 
 
+@pytest.mark.slow
+async def test_a_projection_whose_removal_was_interrupted_starts_again(app_db, monkeypatch):
+    def interrupt(*_args, **_options):
+        raise KeyboardInterrupt
+
+    monkeypatch.setattr("landed.worker.store.projection_cursors.REMOVED_AT_ONCE", 1)
+    async with Release(app_db) as old:
+        await old.do(move, "a", 1)
+        await old.do(move, "b", 2)
+        await old.work()
+    remove = ["projection", "remove", old.projection.name, "--database", app_db.url, "--yes"]
+    with monkeypatch.context() as patch:
+        patch.setattr("typer.echo", interrupt)
+        assert run(remove) == 130
+    async with Release(app_db, version=2) as new:
+        await new.work()
+        assert (new.balances(), new.problems()) == ({"a": 1, "b": 2}, [])
+    assert [run(remove), run(remove)] == [0, 2]
+
+
 @on_sqlite
 async def test_a_projection_that_no_worker_updates_for_a_minute_reports_lag_and_opens_an_incident(
     app_db, capsys

@@ -144,6 +144,7 @@ async def test_doctor_names_the_command_that_ends_the_timers_of_a_rolled_back_jo
             await command(out.partition("run: landed")[2].replace("…", "rolled back"))
             assert (await command("doctor"))[0] == 0
     async with Release(app_db) as returned:
+        await returned.work()
         assert await returned.incidents() == []
         await returned.retry()
         assert returned.notes() == ["job", "job"] * does_return

@@ -72,6 +72,7 @@ NOT_GENERATED = {
 }
 COMMANDS_NOT_RUN = {
     "incidents": "It applies the dashboard's actions",
+    "cancel": "It applies the dashboard's action",
     "explain": "It only reads",
     "aggregates": "It only reads",
     "retention": "It only reads",

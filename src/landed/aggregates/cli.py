@@ -154,5 +154,8 @@ def remove(db: OpenedDatabase, name: _Name, is_confirmed: _Yes = False) -> Comma
             "To do that, run the same command with --yes",
         ]
         return CommandResult({"name": name, "is_removed": False}, lines)
-    db.act(projection_cursors.remove, name)
+    count = 0
+    while db.transact_page(lambda tx: projection_cursors.remove_page(tx, name)):
+        count += projection_cursors.REMOVED_AT_ONCE
+        typer.echo(f"{count:,} aggregates", err=True)
     return CommandResult({"name": name, "is_removed": True}, [f"Removed {name}"])

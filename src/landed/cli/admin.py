@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from functools import partial
-from typing import TYPE_CHECKING, Annotated, Final
+from typing import TYPE_CHECKING, Annotated
 
 import typer
 
@@ -35,8 +35,6 @@ if TYPE_CHECKING:
 # --- ``landed admin``
 
 admin = typer.Typer()
-_REPORTED_AT_ONCE: Final = 200
-"""Few enough tasks for one transaction that SQLite's other writers do not time out."""
 
 
 @command(admin, needs_tables=False)
@@ -67,9 +65,7 @@ def remove_handler(
     incident = None
     if db is not None:
         removed = db.transact_sync(lambda tx: releases.retire(tx.conn, name))
-        report = partial(releases.report_removed, name=name, limit=_REPORTED_AT_ONCE)
-        while db.transact_sync(report) == _REPORTED_AT_ONCE:
-            pass
+        _report_removed(db, name)
         incident = db.read_sync(lambda tx: releases.find_removed_incident(tx, name))
     if not (removed or is_in_log) and incident is None:
         raise ConfigurationError(
@@ -82,6 +78,19 @@ def remove_handler(
         discard = f'landed incidents resolve {incident} discard --reason "…"'
         lines.append(f"Its waiting tasks run if it returns. To drop them, run: {discard}")
     return CommandResult({"removed": removed, "incident": incident}, lines)
+
+
+def _report_removed(db: OpenedDatabase, name: str) -> None:
+    from landed.ops import releases
+
+    backlogs = db.read_sync(lambda tx: releases.find_missing(tx, name))
+    count = 0
+    while backlogs:
+        page = db.transact_page(partial(releases.report_removed, backlog=backlogs.pop()))
+        count += page.changed
+        if page.rest is not None:
+            backlogs.append(page.rest)
+            typer.echo(f"{count:,} tasks", err=True)
 
 
 @command(admin)

@@ -2,15 +2,23 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from contextlib import ExitStack
 from dataclasses import replace
+from functools import partial
 from typing import TYPE_CHECKING, Annotated, Any, Final
 from uuid import uuid5
 
 import typer
 
 from landed._internal.errors import ConfigurationError
-from landed.cli.operator import CommandResult, check_database_exists, connect, with_options
+from landed.cli.operator import (
+    CommandResult,
+    check_database_exists,
+    connect,
+    show_progress,
+    with_options,
+)
 
 if TYPE_CHECKING:
     from landed.app import Landed
@@ -21,6 +29,7 @@ if TYPE_CHECKING:
 
 PREVIEW_ROWS_MAX: Final = 20
 """The maximum number of rows in the preview."""
+_RESPONSES_AT_ONCE: Final = 500
 _NOT_REACHED: Final = "Not covered: other payloads that mention it, your own tables, backups, and data sent to other systems"
 STILL_IN_FILE: Final = (
     "The old data is still in SQLite's -wal file, because another process is reading. Run this "
@@ -87,6 +96,7 @@ def _erase(
     inside a payload is not found. Digests are retained, so duplicates are still detected.
     Unfinished work keeps its payload, so run the command again when it has finished. The exit code
     is 1 if nothing matches, if --caller has no response, or if data was left despite --yes.
+    You can interrupt this command and run it again.
 
     Example: landed erase order/77 --database sqlite:///app.db --yes --reason "request of May 3"
 
@@ -204,7 +214,9 @@ def _erase_in_database(
         name: len(getattr(matches, name)) for name in ("receipts", "effects", "messages", "needed")
     }
     if erase_options is not None:
-        counts |= db.act(forget, action, what, matches, tenant=tenant, **erase_options).after
+        counts |= forget(
+            db, action, what, matches, tenant=tenant, on_progress=show_progress, **erase_options
+        ).after
     if counts.get("decisions"):
         lines.append(f"  decisions on its incidents in the audit log: {counts['decisions']:,}")
     if counts["needed"]:
@@ -242,16 +254,16 @@ def _erase_responses(
         lambda tx: find_responses(tx.conn, scopes) if read_version(tx.conn, TABLES) else ()
     )
 
-    def erase(tx: AppConnection) -> None:
+    def erase(page: Sequence[bytes], tx: AppConnection) -> None:
         def work() -> tuple[Details, Details]:
-            return {}, {"responses": erase_responses(tx.conn, digests)}
+            return {}, {"responses": erase_responses(tx.conn, page)}
 
         if action is None:
             work()
             return
         reason = action.reason.replace(caller, "[erased]")
         erase_action = replace(
-            action, action_id=uuid5(action.action_id, "responses"), reason=reason
+            action, action_id=uuid5(action.action_id, f"responses/{page[0].hex()}"), reason=reason
         )
         subject = f"caller/{tx.context.content_digest(caller.encode()).hex()[:16]}"
         perform(tx, erase_action, "responses.erase", subject, work)
@@ -262,5 +274,8 @@ def _erase_responses(
             "join its ids with commas: --caller user,481. With tenants, pass --tenant"
         )
     elif is_confirmed:
-        db.transact_sync(erase)
+        for start in range(0, len(digests), _RESPONSES_AT_ONCE):
+            if start:
+                show_progress(start, len(digests) - start)
+            db.transact_page(partial(erase, digests[start : start + _RESPONSES_AT_ONCE]))
     return len(digests)

@@ -105,13 +105,18 @@ def report_change(
     return CommandResult(document, [repeated if result.is_repeat and repeated else line])
 
 
+def show_progress(done: int, left: int) -> None:
+    """Print how many subjects a command has committed, apart from its output."""
+    echo(f"{done:,} done, {left:,} left", err=True)
+
+
 def run_pages(db: OpenedDatabase, pages: BulkAction, action: Action) -> Progress:
     """Run an action's remaining pages, and show its progress. Subjects are left only after Ctrl-C."""
     progress = pages.start
     try:
         for progress in pages.run(db):
             if progress.applied and progress.left:
-                echo(f"{progress.applied:,} done, {progress.left:,} left", err=True)
+                show_progress(progress.applied, progress.left)
     except KeyboardInterrupt:
         return db.read_sync(pages.read_progress)  # the last page may have committed
     except StorageError:

@@ -329,6 +329,17 @@ def is_among(
     return column.in_(subquery)
 
 
+def equals_keeping_order(
+    conn: Connection, column: ColumnElement[str], value: Any
+) -> ColumnElement[bool]:
+    """Return ``column = value`` for the first column of an ``ORDER BY``.
+
+    After a plain ``=``, PostgreSQL drops the column from the order. An index on time alone then fits
+    too, and the search for a rare value reads all of it.
+    """
+    return column == (any_(postgresql.array([value])) if is_postgres(conn.dialect) else value)
+
+
 def discard_read_only_connections(engine: Engine) -> None:
     """Make the engine replace its pooled connections when PostgreSQL rejects a write as read-only.
 

@@ -237,10 +237,16 @@ class Database:
         """Run ``work`` like ``transact``, and block until it has committed."""
         return self._run_sync(work, **options)
 
-    def give_way(self, seconds: float) -> None:
-        """Block between two pages of bulk work on SQLite, whose lock would not reach other writers."""
+    def transact_page(self, work: Work[T]) -> T:
+        """Run one page of bulk work like ``transact_sync``. On SQLite, then wait briefly.
+
+        SQLite's lock is not fair, so consecutive pages would lock out other processes.
+        """
+        started_s = time.monotonic()
+        result = self.transact_sync(work)
         if not self.is_postgres:
-            time.sleep(seconds)
+            time.sleep(min(time.monotonic() - started_s, _READERS_TURN_S))
+        return result
 
     async def read(self, work: Work[T]) -> T:
         """Run ``work``, which only reads, without waiting for a writer or delaying one."""

@@ -54,7 +54,6 @@ from landed.worker.store.incidents import cause_digest
 STORED_BYTES_MAX: Final = 1024 * 1024
 """The largest response body or return value that is stored."""
 _VERSION_MAX: Final = 2**63 - 1
-_PAGE: Final = 500
 _US: Final = 1_000_000
 
 
@@ -577,11 +576,7 @@ def find_responses(conn: Connection, scopes: Collection[str]) -> Sequence[bytes]
 
 def erase_responses(conn: Connection, digests: Sequence[bytes]) -> int:
     """Erase the outcomes and callers of these keys, and return the count."""
-    pages = (digests[start : start + _PAGE] for start in range(0, len(digests), _PAGE))
-    statement = _build_erasure(conn)
-    return sum(
-        conn.execute(statement.where(keys.c.key_digest.in_(page))).rowcount for page in pages
-    )
+    return conn.execute(_build_erasure(conn).where(keys.c.key_digest.in_(digests))).rowcount
 
 
 def _build_erasure(conn: Connection) -> Update:

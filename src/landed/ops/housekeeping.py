@@ -34,7 +34,7 @@ from landed.worker.dispatch.context import WorkerContext
 from landed.worker.dispatch.dispatcher import ConditionalLoop
 from landed.worker.dispatch.stalls import excluding_from_round
 from landed.worker.execution.cron import forget_removed_schedules
-from landed.worker.store import blocking
+from landed.worker.store import blocking, incidents
 from landed.worker.store.tasks import HANDLE_QUEUE, queue_of
 
 BATCH: Final = 100
@@ -57,11 +57,7 @@ class Housekeeper(ConditionalLoop):
         self._worker_context = worker_context
         self.interval_s = worker_context.worker_settings.gauge_every_s
         self._policy = policy_of(worker_context.registry)
-        handlers = worker_context.registry.all_handlers()
-        self._functions = {(HANDLE_QUEUE, name) for handler in handlers for name in handler.names}
-        self._functions |= {
-            (queue_of("message", name), name) for name in worker_context.registry.destinations
-        }
+        self._missing = _MissingFunctions(worker_context)
         self._swept_ms: float | None = None
         self._position = retention.SweepPosition()
         self._shares_one_writer = not worker_context.database.is_postgres
@@ -79,22 +75,23 @@ class Housekeeper(ConditionalLoop):
         if self._is_due(self._gauged_ms, self._worker_context.worker_settings.gauge_every_s):
             self._gauged_ms = self._now_ms()
             changed += await self._check_unknown_outcomes()
-            changed += await self._worker_context.database.transact(self._report_unclaimed)
+            changed += await self._worker_context.database.transact(self._report_unclaimed_effects)
+            await self._missing.begin_pass()
             forget = partial(forget_removed_schedules, registry=self._worker_context.registry)
             await self._worker_context.database.transact(forget)
             await self._report_gauges()
             changed += await self._unblock_stranded()
             changed += await unknown_requests.sweep(self._worker_context.database)
+        changed += await self._missing.run_page()
         if self._is_due(self._swept_ms, self._worker_context.worker_settings.sweep_every_s):
             # A sweep may be long, and each of its batches has a deadline.
             with excluding_from_round():
                 changed += await self._erase()
         return changed
 
-    def _report_unclaimed(self, db: AppConnection) -> int:
+    def _report_unclaimed_effects(self, db: AppConnection) -> int:
         apis = effects_of(self._worker_context.registry).apis
-        handlers = releases.report_unclaimed(db, self._functions, limit=10 * BATCH)
-        return handlers + releases.report_unclaimed_effects(db, apis, limit=BATCH)
+        return releases.report_unclaimed_effects(db, apis, limit=BATCH)
 
     async def _unblock_stranded(self) -> int:
         database = self._worker_context.database
@@ -233,3 +230,68 @@ class Housekeeper(ConditionalLoop):
 
     def _now_ms(self) -> float:
         return self._worker_context.database.monotonic_ms()
+
+
+class _MissingFunctions:
+    """The passes over the backlogs of functions that this release lacks, with one page in each round.
+
+    A worker's first pass also covers the jobs that have returned with its release.
+    """
+
+    def __init__(self, worker_context: WorkerContext) -> None:
+        self._database = worker_context.database
+        handlers = worker_context.registry.all_handlers()
+        self._functions = {(HANDLE_QUEUE, name) for handler in handlers for name in handler.names}
+        self._functions |= {
+            (queue_of("message", name), name) for name in worker_context.registry.destinations
+        }
+        self._pending: list[releases.Backlog] = []
+        self._starts: dict[tuple[str, str], releases.Backlog] = {}
+        """The part of each backlog that follows its complete pages. A pass reads only that."""
+        self._rechecked_ms: float | None = None
+
+    async def begin_pass(self) -> None:
+        """Find the backlogs of the next pass, unless one is in progress."""
+        if self._pending:
+            return
+        backlogs = await self._database.read(self._find_backlogs)
+        now_ms = self._database.monotonic_ms()
+        if self._rechecked_ms is None or now_ms - self._rechecked_ms > releases.RECHECK_S * 1000:
+            self._rechecked_ms = now_ms
+            self._starts.clear()
+        self._pending = [self._starts.setdefault(backlog.function, backlog) for backlog in backlogs]
+
+    def _find_backlogs(self, db: AppConnection) -> list[releases.Backlog]:
+        is_first = self._rechecked_ms is None
+        return [
+            backlog
+            for backlog in releases.list_backlogs(db)
+            if backlog.function not in self._functions
+            or (
+                is_first
+                and backlog.kind == "job"
+                and incidents.is_unregistered(db.conn, backlog.name)
+            )
+        ]
+
+    async def run_page(self) -> int:
+        """Work on the next page. Return the number of changed tasks, and at least 1 if the pass continues."""
+        if not self._pending:
+            return 0
+        backlog = self._pending[0]
+
+        def work(db: AppConnection) -> releases.PageResult:
+            if backlog.function in self._functions:
+                return releases.close_returned(db, backlog)
+            return releases.report_unclaimed(db, backlog, {name for _, name in self._functions})
+
+        started_ms = self._database.monotonic_ms()
+        changed, rest, is_complete = await self._database.transact(work)
+        del self._pending[0]
+        if rest is not None:
+            self._pending.append(rest)  # last, so that a large backlog does not delay the others
+            if is_complete and self._starts[backlog.function] == backlog:
+                self._starts[backlog.function] = rest
+            if not self._database.is_postgres:  # SQLite's lock is not fair
+                await asyncio.sleep((self._database.monotonic_ms() - started_ms) / 1000)
+        return max(changed, len(self._pending))

@@ -10,7 +10,7 @@ import hashlib
 import logging
 import re
 import sys
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, Sequence
 from importlib.machinery import PathFinder
 from importlib.util import find_spec
 from typing import Any, Final, NamedTuple
@@ -22,11 +22,9 @@ from sqlalchemy import (
     ColumnElement,
     Connection,
     Select,
-    and_,
     delete,
     exists,
     func,
-    or_,
     select,
     update,
 )
@@ -34,8 +32,8 @@ from sqlalchemy import (
 from landed._internal.errors import ConfigurationError
 from landed._internal.keys import if_readable
 from landed.db import key_values, saved_clock
-from landed.db.connection import AppConnection, uuid_text
-from landed.db.statements import sql_literals
+from landed.db.connection import AppConnection, equals_keeping_order, uuid_text
+from landed.db.statements import distinct_pairs, sql_literals
 from landed.db.tables import effects, meta
 from landed.db.tables import incidents as incident_rows
 from landed.db.tables import tasks as task_rows
@@ -51,7 +49,7 @@ from landed.worker.store.claims import list_functions
 from landed.worker.store.incidents import UNREGISTERED, report_unregistered
 from landed.worker.store.pauses import read_pauses, scope_of
 from landed.worker.store.subscriptions import display_name
-from landed.worker.store.tasks import HANDLE_QUEUE
+from landed.worker.store.tasks import queue_of
 
 # --- Releases
 
@@ -147,7 +145,6 @@ def record_release(runtime: Runtime, db: AppConnection, registry: Registry) -> N
             is_same = meta.c.name == _RETIRED + name, meta.c.value == _encode(declaration)
             conn.execute(delete(meta).where(*is_same))
     subscriptions.register(conn, registry.subscriptions)
-    _close_for_returned_jobs(db, registry)
     namings = {
         name: subscriptions.Naming(arguments.about, registry.names[name], arguments.key)
         for name, arguments in registry.arguments.items()
@@ -386,27 +383,75 @@ def find_stranded(conn: Connection, registry: Registry) -> list[StrandedWork]:
 
 GRACE_US: Final = 60_000_000
 """How long a worker of another release has to claim the work."""
+RECHECK_S: Final = 600
+"""How often housekeeping reads the pages of a backlog again in which it had nothing left to report."""
+PAGE: Final = 500
+_TASK_FUNCTIONS: Final = distinct_pairs(task_rows, "kind", "function", "key")
 
 
-def report_unclaimed(db: AppConnection, known: Collection[tuple[str, str]], *, limit: int) -> int:
-    """Open an incident for each overdue task whose function or outbox the application lacks.
+class Backlog(NamedTuple):
+    """The queued tasks of a handler, job or outbox, from a position in the order of their ids."""
 
-    ``known`` has the queue and name of those that it has. Returns the number of changed tasks.
+    kind: str
+    name: str
+    after: UUID = UUID(int=0)
+
+    @property
+    def function(self) -> tuple[str, str]:
+        """The queue and the stored name."""
+        return queue_of(self.kind, self.name), self.name
+
+
+class PageResult(NamedTuple):
+    """The result of the work on one page of a backlog."""
+
+    changed: int
+    rest: Backlog | None
+    is_complete: bool = False
+    """Whether none of the page's tasks needs a change within ``RECHECK_S``."""
+
+
+def list_backlogs(db: AppConnection) -> list[Backlog]:
+    """Return the backlog of each handler, job and outbox that has unfinished tasks."""
+    return [
+        Backlog(kind, name) for kind, name in db.conn.execute(_TASK_FUNCTIONS) if kind != "alert"
+    ]
+
+
+def _read_page(db: AppConnection, backlog: Backlog) -> tuple[dict[UUID, int], Backlog | None]:
+    """Return the due time of each task of a backlog's first page, and the rest of the backlog."""
+    row = task_rows.c
+    query = select(row.task_id, func.coalesce(row.ready_at, 0)).where(
+        equals_keeping_order(db.conn, row.kind, backlog.kind),
+        row.function == backlog.name,
+        row.state == "queued",
+        row.task_id > backlog.after,
+    )
+    page = dict(db.conn.execute(query.order_by(row.kind, row.task_id).limit(PAGE)).all())
+    return page, backlog._replace(after=max(page)) if len(page) == PAGE else None
+
+
+def report_unclaimed(db: AppConnection, backlog: Backlog, known_names: set[str]) -> PageResult:
+    """Add the overdue tasks in one page of a missing function's backlog to its incident.
+
+    ``known_names`` are the stored names of the functions that the application has.
     """
-    unknown = [function for function in _list_task_functions(db) if function not in known]
-    if not unknown:
-        return 0
-    # Otherwise each later webhook would hold up its object for the whole grace period.
+    page, rest = _read_page(db, backlog)
+    unreported = page.keys() - incidents.find_unregistered(db.conn, page)
+    if not unreported:
+        return PageResult(0, rest, is_complete=True)
+    overdue = _lock_idle(db, unreported, _is_overdue(db))
+    others = unreported.difference(overdue)
     stepped_aside = 0
-    for queue, name in unknown:
-        if queue == HANDLE_QUEUE and incidents.is_unregistered(db.conn, name):
-            stepped_aside += tasks.step_all_aside(db.conn, name)
-    overdue = _lock_unreported(db, unknown, _is_overdue(db), limit=limit)
-    known_names = {name for _, name in known}
-    errors = {name: _describe_missing(db.conn, name, known_names) for name in set(overdue.values())}
-    for task_id, name in overdue.items():
-        report_unregistered(db, task_id, name, errors[name])
-    return stepped_aside + len(overdue)
+    if others and incidents.is_unregistered(db.conn, backlog.name):
+        # Otherwise each later webhook would hold up its object for the whole grace period.
+        stepped_aside = tasks.step_all_aside(db.conn, others)
+    if overdue:
+        error = _describe_missing(db.conn, backlog.name, known_names)
+        report_unregistered(db, overdue, backlog.name, error)
+    recheck_us = db.now_us() + RECHECK_S * 1_000_000
+    is_complete = all(page[id] > recheck_us for id in others)
+    return PageResult(stepped_aside + len(overdue), rest, is_complete)
 
 
 def _describe_missing(conn: Connection, stored_name: str, known_names: set[str]) -> str:
@@ -422,89 +467,70 @@ def _describe_missing(conn: Connection, stored_name: str, known_names: set[str])
     )
 
 
-def report_removed(db: AppConnection, name: str, *, limit: int) -> int:
-    """Add the waiting tasks of a function that an operator has removed to its incident, without an alert.
+def report_removed(db: AppConnection, backlog: Backlog) -> PageResult:
+    """Add one page of a function that an operator has removed to its incident, without an alert.
 
     This includes tasks that are not overdue, which would reopen the incident after it was discarded.
-    Returns the number of added tasks.
     """
-    missing = _find_missing(db, name)
-    waiting = _lock_unreported(db, missing, task_rows.c.state == "queued", limit=limit)
-    for task_id, stored_name in waiting.items():
-        error = f"No running worker has {stored_name}. An operator has run remove-handler."
-        report_unregistered(db, task_id, stored_name, error, is_known=True)
-    return len(waiting)
+    page, rest = _read_page(db, backlog)
+    waiting = _lock_idle(db, page.keys() - incidents.find_unregistered(db.conn, page))
+    if waiting:
+        error = f"No running worker has {backlog.name}. An operator has run remove-handler."
+        report_unregistered(db, waiting, backlog.name, error, is_known=True)
+    return PageResult(len(waiting), rest)
 
 
 def find_removed_incident(db: AppConnection, name: str) -> str | None:
     """Return the id of the incident with the waiting tasks of a removed function, if it has any."""
-    for _, stored_name in _find_missing(db, name):
-        if incidents.is_unregistered(db.conn, stored_name):
-            return incidents.unregistered_cause(stored_name)
+    for backlog in find_missing(db, name):
+        if incidents.is_unregistered(db.conn, backlog.name):
+            return incidents.unregistered_cause(backlog.name)
     return None
 
 
-def _find_missing(db: AppConnection, name: str) -> list[tuple[str, str]]:
-    """Return the queues and stored names that match an operator's ``name``, and that no worker runs.
+def find_missing(db: AppConnection, name: str) -> list[Backlog]:
+    """Return the backlogs that match an operator's ``name``, and that no worker runs.
 
     A removal may be confirmed before its deploy. The function then still runs, and is left out.
     """
     deployed = {entry.partition(" ")[2] for entry in _read_previous_release(db.conn)}
-    reported = select(task_rows.c.task_id).where(_is_reported(db, UNREGISTERED))
     name = re.sub("^(handler|job|outbox) ", "", name)
     return [
-        (queue, stored_name)
-        for queue, stored_name in _list_task_functions(db)
-        if name in (stored_name, display_name(stored_name))
-        and (
-            stored_name not in deployed
-            or db.conn.scalar(select(reported.where(_is_of(queue, stored_name)).exists()))
-        )
+        backlog
+        for backlog in list_backlogs(db)
+        if name in (backlog.name, display_name(backlog.name))
+        and (backlog.name not in deployed or _has_reported(db, backlog))
     ]
 
 
-def _close_for_returned_jobs(db: AppConnection, registry: Registry) -> None:
-    """Close the incidents of this release's jobs that are not due. Those of the others close when they run."""
-    returned = [
-        (queue, name)
-        for queue, name in _list_task_functions(db)
-        if name in registry.arguments and incidents.is_unregistered(db.conn, name)
-    ]
-    for queue, name in returned:
-        is_later = _is_of(queue, name), task_rows.c.ready_at > db.now
-        cleared = update(task_rows).where(*is_later, _is_reported(db, UNREGISTERED))
-        task_ids = db.conn.scalars(cleared.values(last_error=None).returning(task_rows.c.task_id))
-        incidents.close_subjects(db, task_ids.all(), only=UNREGISTERED)
+def _has_reported(db: AppConnection, backlog: Backlog) -> bool:
+    if not incidents.is_unregistered(db.conn, backlog.name):
+        return False
+    is_own = task_rows.c.kind == backlog.kind, task_rows.c.function == backlog.name
+    reported = select(task_rows.c.task_id).where(*is_own, _is_reported(db, UNREGISTERED))
+    return bool(db.conn.scalar(select(reported.exists())))
 
 
-def _list_task_functions(db: AppConnection) -> list[tuple[str, str]]:
-    """Return the queue and name of each handler, job and outbox that has unfinished tasks."""
-    return [
-        (queue, name)
-        for queue, name in list_functions(db)
-        if name and (queue == HANDLE_QUEUE or queue.startswith("publish:"))
-    ]
-
-
-def _lock_unreported(
-    db: AppConnection,
-    functions: Collection[tuple[str, str]],
-    condition: ColumnElement[bool],
-    *,
-    limit: int,
-) -> dict[UUID, str]:
-    """Return the function of each idle task of ``functions`` that is not in their incident yet."""
-    if not functions:
-        return {}
-    rows = db.conn.execute(
-        select(task_rows.c.task_id, task_rows.c.function)
-        .where(or_(*(_is_of(queue, name) for queue, name in functions)), condition)
-        .where(_is_idle(db), ~_is_reported(db, UNREGISTERED))
-        .limit(limit)
-        # Without the lock, another worker could finish a task before it is reported.
-        .with_for_update(skip_locked=True)
+def close_returned(db: AppConnection, backlog: Backlog) -> PageResult:
+    """Take the tasks that are not due out of a returned job's incident, for one page. The others leave when they run."""
+    page, rest = _read_page(db, backlog)
+    returned = _lock_idle(
+        db, incidents.find_unregistered(db.conn, page), task_rows.c.ready_at > db.now
     )
-    return dict(rows.all())
+    db.conn.execute(
+        update(task_rows).where(task_rows.c.task_id.in_(returned)).values(last_error=None)
+    )
+    return PageResult(incidents.close_subjects(db, returned, only=UNREGISTERED), rest)
+
+
+def _lock_idle(
+    db: AppConnection, ids: Collection[UUID], *conditions: ColumnElement[bool]
+) -> Sequence[UUID]:
+    query = select(task_rows.c.task_id).where(
+        task_rows.c.task_id.in_(ids), _is_idle(db), *conditions
+    )
+    # Without the lock, another worker could finish a task before it is reported.
+    return sorted(db.conn.scalars(query.with_for_update(skip_locked=True)))
 
 
 def report_unclaimed_effects(db: AppConnection, known: Collection[str], *, limit: int) -> int:
@@ -538,10 +564,6 @@ def report_unclaimed_effects(db: AppConnection, known: Collection[str], *, limit
         .values(claims=task_rows.c.claims + 1)
     )
     return len(overdue)
-
-
-def _is_of(queue: str, stored_name: str) -> ColumnElement[bool]:
-    return and_(task_rows.c.queue == queue, task_rows.c.function == stored_name)
 
 
 def _is_overdue(db: AppConnection) -> ColumnElement[bool]:

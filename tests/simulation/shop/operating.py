@@ -183,6 +183,18 @@ class Operator:
                 await self._resolve(*offers[step.choice % len(offers)], repeats=step.is_repeated)
             return
         items = [item for item in await self.activity() if item["work"]]
+        names = sorted(
+            {
+                item["function"]
+                for item in items
+                if item["function"]
+                and item["kind"] != "publication"
+                and item["state"] not in FINAL_STATES
+            }
+        )
+        if names and step.is_careless:
+            await self._cancel_function(names[step.choice % len(names)], repeats=step.is_repeated)
+            return
         if offers := [(item, action) for item in items for action in item["actions"]]:
             item, action = offers[step.choice % len(offers)]
             body = {"action": action, "ids": [item["id"]], "reason": "checked"}
@@ -192,6 +204,21 @@ class Operator:
             else:
                 what = f"{action} of {item['work']}, which is {item['state']}"
                 self._history.fail("offered_action_works", f"{what}: {response}")
+
+    async def _cancel_function(self, name: str, *, repeats: bool) -> None:
+        """Cancel a function's work. That must change exactly the items that offer to be cancelled alone."""
+        offered = [item for item in await self.activity() if "cancel" in item["actions"]]
+        _, preview = await self.request(f"cancellations?function={name}")
+        _, response = await self._send(
+            "cancellations", preview | {"reason": "checked"}, repeats=repeats
+        )
+        states = {item["id"]: item["state"] for item in await self.activity()}
+        cancelled = [item for item in offered if states[item["id"]] == "cancelled"]
+        missed = [item for item in offered if item["function"] == name and item not in cancelled]
+        if missed or response.get("applied") != len(cancelled):
+            self._history.fail("offered_action_works", f"cancel {name}: {response} {missed}")
+        for item in cancelled:
+            self._history.record_stored(ACTIONS["cancel"], item["work"], action="cancel")
 
     async def retry_all(self, function: str) -> None:
         """Retry the first incident of a function as a whole, if that needs no second operator."""

@@ -236,7 +236,7 @@ class Operate(Data):
     page: str = "incidents"
     choice: int = 0
     is_careless: bool = False
-    """Mark an outcome without checking at the provider."""
+    """Mark an outcome without checking at the provider, or cancel a whole function instead of one item."""
     is_repeated: bool = False
     """Send the request twice, as after a lost response."""
 

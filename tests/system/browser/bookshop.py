@@ -38,6 +38,7 @@ class Bookshop:
         self.broken: set[str] = set()
         self.lost: set[str] = set()
         self.declined: set[str] = set()
+        self.declined_status = 402
         self.slow: set[str] = set()
         self.captured: list[str] = []
         payments = Api("payments", "https://payments.example")
@@ -93,7 +94,9 @@ class Bookshop:
             await asyncio.sleep(0.1)
         if order in self.lost:
             raise httpx.ReadTimeout("no response within 10 s", request=request)
-        return httpx.Response(402 if order in self.declined else 200, json={"id": f"cap_{order}"})
+        return httpx.Response(
+            self.declined_status if order in self.declined else 200, json={"id": f"cap_{order}"}
+        )
 
     def pay(self, order: str, type: str = "checkout.session.completed", id: str = "") -> None:
         """Deliver Stripe's webhook for an order."""

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import hashlib
 import json
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Any, Final
@@ -28,6 +28,7 @@ from landed._internal.keys import if_readable
 from landed._internal.tenants import format_subject, split_scoped
 from landed.db import markers
 from landed.db.connection import AppConnection
+from landed.db.database import Database
 from landed.db.tables import (
     attempts,
     audit_log,
@@ -45,7 +46,7 @@ from landed.effects.rules.states import TERMINAL, EffectReason
 from landed.effects.store import markers as effect_markers
 from landed.effects.store.records import EFFECT
 from landed.inbox.receipts import ERASED_NAMES, RECEIPT
-from landed.ops.audit import Action, ActionResult, Details, details_of, perform
+from landed.ops.audit import Action, ActionResult, Details, details_of, find_same, perform
 from landed.ops.data.key_parts import has_part
 from landed.ops.timeline import find_subjects, tenants_of
 from landed.ops.triage.incident_text import Subjects
@@ -167,7 +168,7 @@ def _add_consequences(conn: Connection, matches: Matches) -> None:
 
 
 def _find_postponed(db: AppConnection, reference: str) -> set[UUID]:
-    """Return the ids that earlier erasures of ``reference`` skipped because they were unfinished.
+    """Return the ids that earlier erasures of ``reference`` skipped as unfinished, or may not have reached.
 
     They may have matched only through their cause, whose names are gone.
     """
@@ -181,13 +182,14 @@ def _audit_subject(db: AppConnection, reference: str) -> str:
 
 
 def forget(
-    db: AppConnection,
+    database: Database,
     action: Action,
     reference: str,
     matches: Matches,
     *,
     with_names: bool = False,
     tenant: str | None = None,
+    on_progress: Callable[[int, int], object],
 ) -> ActionResult:
     """Erase the stored payloads that ``find_matches`` found, such as for a GDPR request.
 
@@ -195,40 +197,74 @@ def forget(
     business keys such as ``order/77`` are erased too, and so are operators' notes about them.
     Hashes remain, so duplicates are still detected. The audit log records only how many items were
     erased, and the ids of the unfinished ones.
-    """
 
-    def work() -> tuple[Details, Details]:
-        matches.needed = set(_find_needed(db.conn, matches))
-        finished = {name: sorted(getattr(matches, name) - matches.needed) for name in _PARTS}
-        all_ids = [id for ids in finished.values() for id in ids]
-        all_ids += [row.task_id for row in _select_rows(db.conn, all_tasks.c.cause_id, all_ids)]
-        # First, because decisions are found by the names that are erased next.
-        decisions = _erase_audit(db.conn, all_ids, reference, tenant) if with_names else 0
-        for page in _pages(finished["receipts"]):
-            erase_receipt_payloads(db, page)
-            if with_names:
-                erase_receipt_identities(db.conn, page)
-        for page in _pages(finished["effects"]):
-            erase_effect_payloads(db.conn, page)
-            if with_names:
-                matches.needed |= erase_effect_identities(db, page)
-        for page in _pages(finished["messages"]):
-            erase_message_bodies(db.conn, page)
-        for page in _pages(all_ids):
-            erase_incident_notes(db.conn, page)
-            if with_names:
-                erase_task_identities(db, page)
+    This blocks, and commits one page at a time. Between pages, ``on_progress`` receives the numbers of
+    items that are done and left.
+    """
+    action = replace(action, reason=action.reason.replace(reference, "[erased]"))
+    subject = database.read_sync(lambda db: _audit_subject(db, reference))
+    ids = sorted(matches.ids)
+    *pages, last_page = list(_pages(ids)) or [[]]
+    if database.read_sync(lambda db: find_same(db.conn, action.action_id, _ERASE, subject)):
+        pages = []
+    results: list[tuple[Matches, int]] = []
+
+    def erase(page: Sequence[UUID], db: AppConnection) -> tuple[Matches, int]:
+        part = Matches(*(getattr(matches, name).intersection(page) for name in _PARTS))
+        return _erase_page(db, part, reference, tenant, with_names=with_names)
+
+    def finish(db: AppConnection) -> tuple[Details, Details]:
+        parts, decisions = zip(*results, erase(last_page, db), strict=True)
+        needed = {id for part in parts for id in part.needed}
         return {}, {
-            **{name: len(ids) for name, ids in finished.items()},
-            "needed": len(matches.needed),
-            "postponed": sorted(map(str, matches.needed)),
-            "decisions": decisions,
+            **{name: sum(len(getattr(part, name)) for part in parts) for name in _PARTS},
+            "needed": len(needed),
+            "postponed": sorted(map(str, needed)),
+            "decisions": sum(decisions),
         }
 
-    action = replace(action, reason=action.reason.replace(reference, "[erased]"))
-    return perform(db, action, "data.erase", _audit_subject(db, reference), work)
+    def begin(db: AppConnection) -> None:
+        # A repeat after an interruption could not find what matched only through an erased item.
+        details = {"postponed": list(map(str, ids))}
+        perform(db, action.for_item(db.new_id()), _BEGIN, subject, lambda: ({}, details))
+
+    if pages:
+        database.transact_sync(begin)
+    for page in pages:
+        results.append(database.transact_page(partial(erase, page)))
+        on_progress(len(results) * _PAGE, len(ids) - len(results) * _PAGE)
+    return database.transact_sync(
+        lambda db: perform(db, action, _ERASE, subject, partial(finish, db))
+    )
 
 
+def _erase_page(
+    db: AppConnection, page: Matches, reference: str, tenant: str | None, *, with_names: bool
+) -> tuple[Matches, int]:
+    """Erase a page's finished items. Return them with the ``needed`` ones, and the number of erased decisions."""
+    needed = set(_find_needed(db.conn, page))
+    finished = Matches(
+        page.receipts - needed, page.effects - needed, page.messages - needed, needed
+    )
+    all_ids = sorted(finished.ids)
+    all_ids += [row.task_id for row in _select_rows(db.conn, all_tasks.c.cause_id, all_ids)]
+    # First, because decisions are found by the names that are erased next.
+    decisions = _erase_audit(db.conn, all_ids, reference, tenant) if with_names else 0
+    erase_receipt_payloads(db, sorted(finished.receipts))
+    erase_effect_payloads(db.conn, sorted(finished.effects))
+    erase_message_bodies(db.conn, sorted(finished.messages))
+    if with_names:
+        erase_receipt_identities(db.conn, sorted(finished.receipts))
+        finished.needed |= erase_effect_identities(db, sorted(finished.effects))
+    for ids in _pages(all_ids):
+        erase_incident_notes(db.conn, ids)
+        if with_names:
+            erase_task_identities(db, ids)
+    return finished, decisions
+
+
+_BEGIN: Final = "data.begin_erasure"
+_ERASE: Final = "data.erase"
 _PARTS: Final = ("receipts", "effects", "messages")
 
 

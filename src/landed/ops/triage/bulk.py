@@ -6,7 +6,6 @@ continues after the last page, so no subject is changed twice, even if it has fa
 
 from __future__ import annotations
 
-import time
 from bisect import bisect_right
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
@@ -85,15 +84,12 @@ class BulkAction:
         while True:
             page = subjects[:PAGE]
             left = len(subjects) - len(page) + beyond
-            started_s = time.monotonic()
-            progress = database.transact_sync(partial(self._change_page, progress, page, left))
-            duration_s = time.monotonic() - started_s
+            progress = database.transact_page(partial(self._change_page, progress, page, left))
             yield progress
             # A concurrent repeat of the action may have committed this page, with another end.
             del subjects[: bisect_right(subjects, progress.last)]
             if not progress.left or (beyond and not subjects):
                 return
-            database.give_way(duration_s)
 
     def _find_remaining(
         self, progress: Progress, limit: int | None, db: AppConnection

@@ -369,23 +369,36 @@ def is_unregistered(conn: Connection, stored_name: str) -> bool:
     return conn.execute(query.limit(1)).first() is not None
 
 
+def find_unregistered(conn: Connection, task_ids: Collection[UUID]) -> set[UUID]:
+    """Return those of the tasks that ``report_unregistered`` has added to an open incident."""
+    query = select(*incidents.c["subject_id", "kind", "state"])
+    rows = conn.execute(query.where(incidents.c.subject_id.in_(list(map(str, task_ids)))))
+    return {UUID(row.subject_id) for row in rows if (row.kind, row.state) == (UNREGISTERED, "open")}
+
+
 def report_unregistered(
-    db: AppConnection, task_id: UUID, stored_name: str, error: str, *, is_known: bool = False
+    db: AppConnection,
+    task_ids: Sequence[UUID],
+    stored_name: str,
+    error: str,
+    *,
+    is_known: bool = False,
 ) -> None:
-    """Add a task to the incident of a function that no running worker has."""
-    tasks.record_failure(db.conn, task_id, error, attempts=0)
-    open_incident(
-        db,
-        NewIncident(
-            kind=UNREGISTERED,
-            subject_kind=tasks.TASK,
-            subject_id=str(task_id),
-            severity="warning",
-            description=error,
-            cause=unregistered_cause(stored_name),
-            is_known=is_known,
-        ),
+    """Add one or more tasks to the incident of a function that no running worker has.
+
+    Each task gets a row, because a worker of any release closes it by the task's id.
+    """
+    tasks.record_unrunnable(db.conn, task_ids, error)
+    incident = NewIncident(
+        kind=UNREGISTERED,
+        subject_kind=tasks.TASK,
+        subject_id=str(task_ids[0]),
+        severity="warning",
+        description=error,
+        cause=unregistered_cause(stored_name),
+        is_known=is_known,
     )
+    open_incidents(db, incident, list(map(str, task_ids)))
 
 
 UNREADABLE: Final = "unreadable"

@@ -13,11 +13,12 @@ from uuid import UUID
 import msgspec
 from sqlalchemy import delete, func, select, update
 
-from landed.db.connection import AppConnection, insert_into
+from landed.db.connection import AppConnection, insert_into, is_among
 from landed.db.tables import incidents as incident_rows
 from landed.db.tables import projection_cursors, projection_versions
 from landed.worker.store import incidents
 
+REMOVED_AT_ONCE: Final = 1000
 STOPPED: Final = "projection_stopped"
 """The kind of the incident that a worker opens when it cannot advance a projection."""
 SUBJECT_KIND: Final = "projection"
@@ -197,14 +198,20 @@ def find_stopped(db: AppConnection) -> set[str]:
     return set(db.conn.scalars(select(incident_rows.c.subject_id).where(*is_stopped)))
 
 
-def remove(db: AppConnection, name: str) -> bool:
-    """Delete Landed's rows about a projection, and return whether it had any. Its tables are kept."""
-    deleted_count = db.conn.execute(
-        delete(projection_cursors).where(projection_cursors.c.name == name)
-    ).rowcount
-    db.conn.execute(delete(projection_versions).where(projection_versions.c.projection == name))
+def remove_page(db: AppConnection, name: str) -> bool:
+    """Delete some of Landed's rows about a projection, and return whether any are left. Its tables are kept."""
+    cursor = lock_cursor(db, name)
+    is_own = projection_versions.c.projection == name
+    key = projection_versions.c.key
+    page = select(key).where(is_own).order_by(key).limit(REMOVED_AT_ONCE).correlate(None)
+    deletion = delete(projection_versions).where(is_own, is_among(db.conn, key, page))
+    if db.conn.execute(deletion).rowcount == REMOVED_AT_ONCE:
+        # If the projection returns after an interruption, it must start again, as after its removal.
+        advance(db, cursor, ProjectionState(), cursor.read_us)
+        return True
+    db.conn.execute(delete(projection_cursors).where(projection_cursors.c.name == name))
     incidents.close_subjects(db, [queue_of(name)], note="The projection was removed.")
-    return bool(deleted_count)
+    return False
 
 
 def _update(db: AppConnection, cursor: ProjectionCursor, values: Mapping[str, object]) -> bool:

@@ -483,19 +483,19 @@ def step_aside(conn: Connection, task_id: UUID) -> None:
     )
 
 
-def step_all_aside(conn: Connection, function: str) -> int:
-    """Apply ``step_aside`` to a handler's tasks that no worker has claimed, and return their number."""
+def step_all_aside(conn: Connection, task_ids: Collection[UUID]) -> int:
+    """Apply ``step_aside`` to those of the tasks that no worker has claimed, and return their number."""
     waiting = select(tasks.c.task_id).where(
-        tasks.c.queue == HANDLE_QUEUE,
-        tasks.c.function == function,
-        tasks.c.order_key.is_not(None),
+        tasks.c.task_id.in_(task_ids),
+        tasks.c.order_key.concat("").is_not(
+            None
+        ),  # keeps the planner from using the index of order keys
         tasks.c.order_domain == FIRST_ATTEMPTS,
         tasks.c.lease_token.is_(None),
     )
-    task_ids = conn.scalars(waiting.with_for_update(skip_locked=True)).all()
-    for task_id in task_ids:
-        step_aside(conn, task_id)
-    return len(task_ids)
+    locked = waiting.with_for_update(skip_locked=True).correlate(None)
+    statement = update(tasks).where(is_among(conn, tasks.c.task_id, locked))
+    return conn.execute(statement.values(order_key=None)).rowcount
 
 
 # --- Finishing ------------------------------------------------------------------------------------
@@ -636,6 +636,11 @@ def record_failure(
     if keeps_place:
         del values["order_key"]
     return _update_when_idle(conn, tasks.c.task_id == task_id, _IS_QUEUED, **values) == 1
+
+
+def record_unrunnable(conn: Connection, task_ids: Collection[UUID], error: str) -> None:
+    """Do what ``record_failure`` does for several tasks that did not run."""
+    _update_when_idle(conn, tasks.c.task_id.in_(task_ids), _IS_QUEUED, **_error_values(error, None))
 
 
 def park(
