@@ -229,7 +229,7 @@ async def test_the_statements_of_a_page_do_not_grow_with_its_effects(
 ):
     monkeypatch.setattr(bulk, "PAGE", 200)
     statements = []
-    async with Bank(app_db) as bank:
+    async with Bank(app_db, order_by="{order}" if verb == "cancel" else None) as bank:
         for orders in range(5), range(5, 45):
             if verb == "cancel":
                 bank.add(bank.charge, orders)

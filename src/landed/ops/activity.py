@@ -22,7 +22,6 @@ from sqlalchemy import (
     Table,
     Text,
     and_,
-    any_,
     cast,
     func,
     select,
@@ -30,11 +29,10 @@ from sqlalchemy import (
     true,
     tuple_,
 )
-from sqlalchemy.dialects.postgresql import array
 
 from landed._internal.tenants import format_subject, scoped
 from landed.db import lineage
-from landed.db.connection import AppConnection, is_postgres
+from landed.db.connection import AppConnection, equals_keeping_order, is_postgres
 from landed.db.statements import distinct_pairs
 from landed.db.tables import (
     FAILING_TASKS,
@@ -359,10 +357,10 @@ class Activity:
             groups, kind, name, state = self._groups(functions, stored_states)
             if source is _EFFECTS:
                 leading_column = row.c.function
-                is_function = self._equals_keeping_order(row.c.function, name)
+                is_function = equals_keeping_order(self._conn, row.c.function, name)
             else:
                 leading_column = row.c.kind
-                is_function = self._equals_keeping_order(leading_column, kind) & (
+                is_function = equals_keeping_order(self._conn, leading_column, kind) & (
                     row.c.function == name
                 )
             newest = (
@@ -382,14 +380,6 @@ class Activity:
             order = [column.desc() for column in merged.selected_columns]
             for *at_us, row_id in self._conn.execute(merged.order_by(*order).limit(limit)):
                 yield _position(row_id, *at_us)
-
-    def _equals_keeping_order(self, column: ColumnElement[str], value: Any) -> ColumnElement[bool]:
-        """Return ``column = value`` for the first column of an ``ORDER BY``.
-
-        After a plain ``=``, PostgreSQL drops the column from the order. An index on time alone then fits
-        too, and the search for a rare value reads all of it.
-        """
-        return column == (any_(array([value])) if is_postgres(self._conn.dialect) else value)
 
     def _groups(self, functions: Sequence[Function], states: Sequence[str]) -> Sequence[Any]:
         """Return a table with a row for each function and state, then its kind, name and state."""
@@ -431,7 +421,7 @@ class Activity:
             if filter.has_state(state):
                 query = select(id).where(
                     text(UNHANDLED_RECEIPTS),
-                    self._equals_keeping_order(disposition, stored_disposition),
+                    equals_keeping_order(self._conn, disposition, stored_disposition),
                     filter.created_within(id),
                     filter.of_tenant(receipts.c.tenant),
                 )

@@ -2,14 +2,30 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Sequence
-from typing import Final
+from typing import Any, Final
 from uuid import UUID
 
-from sqlalchemy import ColumnElement, Connection, Integer, and_, cast, exists, func, select, update
+from sqlalchemy import (
+    ColumnCollection,
+    ColumnElement,
+    Connection,
+    Integer,
+    Select,
+    Update,
+    and_,
+    any_,
+    cast,
+    exists,
+    func,
+    literal_column,
+    select,
+    update,
+)
 
 from landed.db.connection import AppConnection, is_postgres
-from landed.db.statements import sql_literals
+from landed.db.statements import TEXT, Prepared, StatementParts, sql_literals
 from landed.db.tables import effects, order_heads, tasks
 from landed.effects.rules.contracts import Contract
 from landed.effects.rules.states import EffectReason, EffectState
@@ -25,11 +41,12 @@ from landed.worker.store import claims
 # Each condition matches a partial index.
 _IS_CONFIRMED: Final = effects.c.state.in_(sql_literals("confirmed"))
 _IS_UNFINISHED: Final = is_not_terminal(effects.c.state)
+_ONE: Final = literal_column("1", Integer)
 _START_LOCKS: Final = 1818521459
 """The class of the advisory locks under which attempts of one order key start."""
 
 
-def _is_open_in_order_of(effect: EffectView) -> ColumnElement[bool]:
+def _is_open_in_order_of(effect: EffectView | ColumnCollection[str, Any]) -> ColumnElement[bool]:
     return and_(
         effects.c.order_domain == effect.order_domain,
         effects.c.order_key == effect.order_key,
@@ -70,12 +87,33 @@ def done_domain(effect: EffectView) -> str:
     return f"done:{effect.api}"
 
 
-def hold_done_tasks(db: AppConnection, effect: EffectView) -> None:
-    """Make the ``done`` tasks of a finished effect wait until the older effects have finished."""
-    if effect.order_key is not None:
-        domain = done_domain(effect)
+def hold_done_tasks(db: AppConnection, finished: Sequence[EffectView]) -> None:
+    """Make the ``done`` tasks of finished effects wait until the older effects have finished."""
+    ordered = {effect.effect_id: effect for effect in finished if effect.order_key is not None}
+    ids = _WITH_OLDER.execute(db, ids=list(ordered)).scalars() if ordered else ()
+    # The newest effect of an order key waits for all that the others wait for.
+    newest = {
+        (effect.api, effect.order_domain, effect.order_key): effect
+        for effect in map(ordered.__getitem__, ids)
+    }
+    for (*_, key), effect in newest.items():
         older = lock_older(db.conn, effect).items()
-        claims.put(db, [claims.placeholder(id, domain, effect.order_key, seq) for id, seq in older])
+        claims.put(
+            db, [claims.placeholder(id, done_domain(effect), str(key), seq) for id, seq in older]
+        )
+
+
+def _build_with_older(parts: StatementParts) -> Select[Any]:
+    own = effects.alias("own").c
+    older = select(effects.c.version).where(
+        _is_open_in_order_of(own), effects.c.version < own.version
+    )
+    previous = older.order_by(effects.c.version.desc()).limit(_ONE).scalar_subquery()
+    query = select(own.effect_id).where(parts.among(own.effect_id, "ids"), previous.is_not(None))
+    return query.order_by(own.version)
+
+
+_WITH_OLDER: Final = Prepared(_build_with_older)
 
 
 def hold_later_done_tasks(db: AppConnection, effect: EffectView) -> None:
@@ -91,23 +129,34 @@ def wake_successors(db: AppConnection, finished: Sequence[EffectView]) -> None:
     """Let the effects and ``done`` tasks continue that waited for these finished effects."""
     ordered = [effect for effect in finished if effect.order_key is not None]
     claims.drop(db.conn, *(claims.placeholder_id(effect.effect_id) for effect in ordered))
+    groups = defaultdict(list)
     for effect in ordered:
         # Its own policy does not matter, because a later release may have removed latest_wins.
-        if effect.version is None:  # it is not committed yet, so nothing waits for it
-            continue
-        newer = select(effects.c.effect_id).where(
-            _is_open_in_order_of(effect), effects.c.version > effect.version
-        )
-        queue_name = tasks.c.queue.concat("")  # keeps the planner from using the queue's index
-        is_waiting = and_(queue_name == effect_queue(effect.api), tasks.c.ready_at.is_(None))
-        if effect.order_policy == OrderPolicy.STRICT.value:
-            is_waiting |= and_(
-                queue_name == reconcile_queue(effect.api),
-                tasks.c.ready_at > db.now,
-                tasks.c.lease_token.is_(None),
-            )
-        is_next = tasks.c.task_id == newer.order_by(effects.c.version).limit(1).scalar_subquery()
-        db.conn.execute(update(tasks).where(is_next, is_waiting).values(ready_at=db.now))
+        if effect.version is not None:  # otherwise it is not committed yet, so nothing waits for it
+            groups[effect.api, effect.order_policy].append(effect.effect_id)
+    for (api, policy), ids in groups.items():
+        lookups = reconcile_queue(api) if policy == OrderPolicy.STRICT.value else None
+        _WAKE.execute(db, ids=ids, attempts=effect_queue(api), lookups=lookups)
+
+
+def _build_wake(parts: StatementParts) -> Update:
+    own = effects.alias("own").c
+    newer = select(effects.c.effect_id).where(
+        _is_open_in_order_of(own), effects.c.version > own.version
+    )
+    successor = newer.order_by(effects.c.version).limit(_ONE).scalar_subquery()
+    successors = select(successor).where(parts.among(own.effect_id, "ids"))
+    is_next: ColumnElement[bool] = tasks.c.task_id.in_(successors)
+    if parts.is_postgres:
+        is_next = tasks.c.task_id == any_(func.array(successors.scalar_subquery()))
+    queue_name = tasks.c.queue.concat("")  # keeps the planner from using the queue's index
+    is_waiting = and_(queue_name == parts["attempts"], tasks.c.ready_at.is_(None)) | and_(
+        queue_name == parts["lookups"], tasks.c.ready_at > parts.now, tasks.c.lease_token.is_(None)
+    )
+    return update(tasks).where(is_next, is_waiting).values(ready_at=parts.now)
+
+
+_WAKE: Final = Prepared(_build_wake, attempts=TEXT, lookups=TEXT)
 
 
 def newer_confirmed_us(conn: Connection, effect: EffectView) -> int | None:
