@@ -7,7 +7,7 @@ import re
 import sys
 
 import pytest
-from sqlalchemy import NullPool, create_engine, select
+from sqlalchemy import NullPool, create_engine, inspect, select
 
 from landed import ConfigurationError
 from landed.db import scripts
@@ -24,10 +24,7 @@ from tests.support.pages import Page
 
 pytestmark = pytest.mark.slow
 
-CHANGED = (
-    "The tables differ from the stored SQL. Add a migration step and the SQL of a new version "
-    "(docs/operations/database.md)."
-)
+CHANGED = "The schemas differ. See docs/development/schema.md."
 
 
 on_postgres = pytest.mark.parametrize("databases", ["postgres"], indirect=True)
@@ -96,6 +93,19 @@ def test_the_migrate_command_rejects_an_option_that_does_not_apply(options, mess
     assert run(["migrate", *options.split()]) == 2
     output = capsys.readouterr()
     assert (output.out, message in output.err) == ("", True)
+
+
+def test_the_tables_in_python_have_the_columns_and_indexes_that_the_sql_creates(databases):
+    url = migrated(databases)
+    inspector = inspect(create_engine(url, poolclass=NullPool))
+    indexes = "SELECT name, tbl_name FROM sqlite_master WHERE type = 'index' AND sql IS NOT NULL"
+    if databases.cluster is not None:
+        indexes = "SELECT indexname, tablename FROM pg_indexes WHERE indexname NOT IN (SELECT conname FROM pg_constraint)"
+    created = query(url, indexes)
+    for table in [table for one in TABLE_SETS for table in one.metadata.tables.values()]:
+        columns = inspector.get_columns(table.name, databases.cluster and table.schema)
+        assert {c["name"]: c["nullable"] for c in columns} == {c.name: c.nullable for c in table.c}
+        assert {name for name, of in created if of == table.name} == {i.name for i in table.indexes}
 
 
 # --- Roles

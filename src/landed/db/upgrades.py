@@ -134,7 +134,8 @@ def _commit(conn: Connection, statements: list[str]) -> None:
 
 def _autocommit(conn: Connection, statements: list[str]) -> None:
     driver: Any = conn.connection.dbapi_connection
-    conn.dialect.set_isolation_level(driver, "AUTOCOMMIT")
-    execute_all(conn, statements)
-    conn.commit()
-    conn.dialect.set_isolation_level(driver, "READ COMMITTED")
+    with conn.begin():
+        driver.commit()  # a listener of the application may have begun a transaction
+        driver.autocommit = True
+        execute_all(conn, statements)
+        driver.autocommit = False

@@ -69,7 +69,7 @@ async def _create_tables(machine: Machine, database: Database) -> None:
 
 
 class _ErrorLog(logging.Handler):
-    """Reports the exceptions of Landed's own code, which a worker logs and survives."""
+    """Reports the exceptions of Landed's own code and the stranded tasks, which a worker only logs."""
 
     def __init__(self, machine: Machine, history: History) -> None:
         super().__init__()
@@ -77,7 +77,8 @@ class _ErrorLog(logging.Handler):
 
     def emit(self, record: logging.LogRecord) -> None:
         host = self._machine.host
-        if host and not host.is_dead and "'at': " in record.getMessage():
+        is_defect = "'at': " in record.getMessage() or record.name == "landed.blocking"
+        if host and not host.is_dead and is_defect:
             self._history.fail("no_internal_error", record.getMessage())
 
 

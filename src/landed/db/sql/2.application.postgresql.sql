@@ -9,11 +9,18 @@ DECLARE
   patience interval := coalesce(nullif(current_setting('landed.migration_timeout', true), ''), '60 s');
   deadline timestamptz := clock_timestamp() + patience;
   wait_ms int := 100;
+  started timestamptz;
+  this_table regclass;
 BEGIN
   LOOP
     BEGIN
-      PERFORM set_config('lock_timeout', (wait_ms / cardinality(tables))::text, true);
-      EXECUTE format('LOCK %s IN %s MODE', array_to_string(tables, ', '), lock_mode);
+      started := clock_timestamp();
+      FOREACH this_table IN ARRAY tables LOOP
+        PERFORM set_config(
+          'lock_timeout', greatest(1, wait_ms - 1000 * extract(epoch FROM clock_timestamp() - started))::int::text, true
+        );
+        EXECUTE format('LOCK %s IN %s MODE', this_table, lock_mode);
+      END LOOP;
       RETURN;
     EXCEPTION WHEN lock_not_available OR deadlock_detected THEN
       EXIT WHEN clock_timestamp() >= deadline;

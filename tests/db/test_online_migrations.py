@@ -1,0 +1,215 @@
+"""The upgrade of a database of 0.1.0 with waiting work: by each tool, blocked, interrupted and repeated."""
+
+from __future__ import annotations
+
+import asyncio
+import sys
+from concurrent.futures import ThreadPoolExecutor
+
+import psycopg
+import pytest
+from alembic.migration import MigrationContext
+from alembic.operations import Operations
+from sqlalchemy import NullPool, create_engine, make_url
+from sqlalchemy.exc import DBAPIError
+from sqlalchemy.ext.asyncio import async_sessionmaker, create_async_engine
+
+from landed import Landed
+from landed.alembic import upgrade
+from landed.db import scripts, upgrades
+from tests.db.test_schema_sql import migrated, on_postgres, printed, start
+from tests.support import forked
+from tests.support.database_tools import databases, query  # noqa: F401
+from tests.support.internals import run
+
+pytestmark = pytest.mark.slow
+# ruff: noqa: F811  # the fixture `databases`
+
+ADD = (
+    "INSERT INTO landed.landed_tasks"
+    " (task_id, created_at, kind, function, queue, ready_at, order_domain, order_key, order_seq, body)"
+    " SELECT gen_random_uuid(), 0, 'placeholder', 'f', 'q', n, 'd', 'k', n, repeat('x', 1800)::bytea"
+    " FROM generate_series(1, {}) n"
+)
+CLAIM = (
+    "SELECT order_seq FROM landed.landed_claim("
+    """'{"q": {"limit": 9, "default_limit": 9, "lease_us": 1}}', 'w', gen_random_uuid(), 10)"""
+    " WHERE task_id IS NOT NULL"
+)
+SMALL, LARGE = 3, 15_000
+
+
+def create_version_1(databases, task_count, role=None):
+    url, statements = databases.create(), []
+    for group in scripts.GROUPS[databases.dialect]:
+        statements += scripts.read_changes(databases.dialect, group, 1)
+        statements += scripts.read_grants(databases.dialect, group, 1, role) if role else []
+    if databases.cluster is not None:
+        statements.append(ADD.format(task_count))
+    databases.execute(url, scripts.SEPARATOR.join(["BEGIN", *statements, "COMMIT;"]))
+    return url
+
+
+def connect(url):
+    return psycopg.connect(url.replace("+psycopg", ""))
+
+
+def revise(conn):
+    with Operations.context(MigrationContext.configure(conn)):
+        for version in range(2, scripts.VERSION + 1):
+            upgrade(version)
+
+
+def by_command(url):
+    assert run(["migrate", "--database", url]) == 0
+
+
+def by_replicas(url):
+    with ThreadPoolExecutor() as pool:
+        list(pool.map(lambda _: start(url, auto_migrate=True), range(3)))
+
+
+def create_async(url):
+    url = url.replace("+psycopg", "+asyncpg").replace("sqlite:", "sqlite+aiosqlite:")
+    return create_async_engine(url, poolclass=NullPool)
+
+
+def by_async_startup(url):
+    async def start_and_close():
+        landed = Landed("shop", async_sessionmaker(create_async(url)))
+        landed.outbox("stock", "http://127.0.0.1:9", secret="whsec_" + "A" * 44)
+        await landed.start()
+        await landed.close()
+
+    asyncio.run(start_and_close())
+
+
+def by_alembic(url):
+    with create_engine(url.replace("+psycopg", "+psycopg2"), poolclass=NullPool).begin() as conn:
+        revise(conn)
+
+
+def by_async_alembic(url):
+    async def revise_async():
+        async with create_async(url).begin() as conn:
+            await conn.run_sync(revise)
+
+    asyncio.run(revise_async())
+
+
+_DJANGO = """
+import django
+from django.conf import settings
+from django.core.management import call_command
+apps = ["django.contrib.contenttypes", "django.contrib.auth", "landed.django"]
+settings.configure(DATABASES={{"default": {database!r}}}, INSTALLED_APPS=apps)
+django.setup()
+call_command("sqlmigrate", "landed", "0002")
+call_command("migrate", "landed")
+call_command("migrate", "landed", "0001")
+"""
+
+
+def by_django_and_back(url):
+    url = make_url(url)
+    backend = url.get_backend_name().replace("sqlite", "sqlite3")
+    database = {"ENGINE": f"django.db.backends.{backend}", "NAME": url.database}
+    database |= {"USER": url.username, "HOST": url.query.get("host", url.host), "PORT": url.port}
+    done = forked.run([sys.executable, "-c", _DJANGO.format(database=database)], timeout=120)
+    assert done.returncode == 0, done.stderr
+    assert "is_blocked" in done.stdout
+
+
+@pytest.mark.parametrize(
+    ("databases", "task_count"),
+    [("sqlite", 0), ("postgres", SMALL), ("postgres", LARGE)],
+    indirect=["databases"],
+)
+def test_every_tool_gives_the_schema_and_the_grants_of_a_new_database(
+    databases, task_count, capsys
+):
+    def by_printed_sql(url):
+        databases.execute(url, printed(capsys, "--database", url, "--from", "1"))
+
+    role = databases.cluster and databases.role()
+    expected = databases.catalog(migrated(databases, *(["--role", role] if role else [])))
+    tools = by_command, by_replicas, by_async_startup, by_alembic, by_async_alembic
+    for tool in (*tools, by_django_and_back, by_printed_sql):
+        url = create_version_1(databases, task_count, role)
+        tool(url)
+        assert databases.catalog(url) == expected, tool.__name__
+        if role:
+            assert query(url.replace("postgres@", f"{role}@"), CLAIM) == [(1,)]
+
+
+@on_postgres
+@pytest.mark.parametrize(
+    ("task_count", "statement", "message"),
+    [
+        (SMALL, "SELECT FROM landed.landed_tasks", "could not lock"),
+        (LARGE, "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ; SELECT 1", "cannot build"),
+    ],
+)
+def test_a_blocked_migration_names_the_process_and_can_be_repeated(
+    databases, task_count, statement, message, capsys, monkeypatch
+):
+    url = create_version_1(databases, task_count)
+    before = databases.catalog(url)
+    with connect(url) as blocker, monkeypatch.context() as patch:
+        patch.setenv("PGOPTIONS", "-c landed.migration_timeout=300ms")
+        blocker.execute(statement)
+        assert run(["migrate", "--database", url]) == 1
+        error = capsys.readouterr().err
+        assert message in error
+        assert str(blocker.info.backend_pid) in error
+    assert databases.catalog(url) == before
+    by_command(url)
+
+
+@on_postgres
+def test_the_queue_works_during_an_index_build_and_after_its_interruption(databases, monkeypatch):
+    url = create_version_1(databases, LARGE)
+    waiting = (
+        "SELECT pid FROM pg_stat_progress_create_index"
+        " WHERE datname = current_database() AND phase = 'waiting for old snapshots'"
+    )
+    with ThreadPoolExecutor() as pool, connect(url) as report, monkeypatch.context() as patch:
+        # As if the report had begun just after the migration.
+        patch.setattr(upgrades, "_wait_for_older_transactions", lambda _: None)
+        report.execute("SET TRANSACTION ISOLATION LEVEL REPEATABLE READ; SELECT 1")
+        migration = pool.submit(run, ["migrate", "--database", url])
+        while not query(url, waiting):
+            assert not migration.done()
+        assert query(url, CLAIM) == [(1,)]
+        query(url, waiting.replace("pid", "pg_terminate_backend(pid)"))
+        assert migration.result() == 1
+    assert query(url, "SELECT count(*) FROM pg_index WHERE NOT indisvalid") == [(1,)]
+    assert query(url, CLAIM) == [(1,)]
+    by_command(url)
+    assert databases.catalog(url) == databases.catalog(migrated(databases))
+
+
+@on_postgres
+def test_alembic_does_not_keep_the_queue_locked_for_later_revisions(databases):
+    url = create_version_1(databases, SMALL)
+    with create_engine(url, poolclass=NullPool).begin() as conn:
+        revise(conn)
+        databases.execute(url, "BEGIN; LOCK landed.landed_tasks NOWAIT; COMMIT")
+
+
+@on_postgres
+@pytest.mark.parametrize("task_count", [SMALL, LARGE])
+def test_an_upgrade_never_commits_the_earlier_changes_of_alembic(databases, task_count):
+    url = create_version_1(databases, task_count)
+    with create_engine(url, poolclass=NullPool).connect() as conn:
+        conn.exec_driver_sql("CREATE TABLE orders ()")
+        if task_count == LARGE:
+            with pytest.raises(DBAPIError, match=r"too large .* Run `landed migrate"):
+                revise(conn)
+            conn.rollback()
+            by_command(url)
+            conn.exec_driver_sql("CREATE TABLE orders ()")
+        revise(conn)
+        newest = conn.exec_driver_sql("SELECT max(version) FROM landed.landed_migrations").scalar()
+    assert newest == scripts.VERSION
+    assert query(url, "SELECT to_regclass('orders')") == [(None,)]
