@@ -4,8 +4,9 @@ import asyncio
 import json
 import re
 import shlex
+import sqlite3
 import sys
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from itertools import pairwise
 
 import httpx
@@ -21,7 +22,7 @@ from landed.ops.triage import bulk
 from tests.effects.test_next_step import DAY, Shop
 from tests.ops import test_erasure
 from tests.ops.test_releases import Release
-from tests.support.databases import on_postgres, on_sqlite
+from tests.support.databases import AppDb, on_postgres, on_sqlite
 from tests.support.internals import all_tasks, audit_log, effects, incidents, run, tasks
 from tests.support.sample_app import note
 
@@ -340,6 +341,22 @@ async def test_cancel_finds_renamed_and_missing_functions_and_lists_the_known_on
         code, out = await command(release, "cancel function refnud")
         assert code == 1
         assert "no function named 'refnud'. Known names: refund, " in out
+
+
+@on_sqlite
+async def test_cancel_leaves_effects_after_a_restore_that_no_process_has_seen(app_db, command):
+    async with Bank(app_db) as bank:
+        await bank.work()
+        bank.add(bank.charge)
+    copy = AppDb.connect("sqlite", f"{app_db.url}.restored")
+    with closing(sqlite3.connect(app_db.engine.url.database)) as source:
+        source.execute("VACUUM INTO ?", [copy.engine.url.database])
+    with closing(copy):
+        restored = Bank(copy)
+        _, out = await command(restored, "cancel function charge --yes --reason mistake")
+        await restored.__aexit__()
+        assert "Skipped 8" in out
+        assert copy.count(effects, effects.c.state == "pending") == 8
 
 
 # --- Missing functions

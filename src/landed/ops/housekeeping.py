@@ -14,6 +14,7 @@ from uuid import UUID
 from sqlalchemy import ColumnElement, exists
 
 from landed._internal.durations import to_seconds
+from landed._internal.errors import StorageError
 from landed.db import saved_clock
 from landed.db.connection import AppConnection
 from landed.db.statements import StatementParts
@@ -286,7 +287,13 @@ class _MissingFunctions:
             return releases.report_unclaimed(db, backlog, {name for _, name in self._functions})
 
         started_ms = self._database.monotonic_ms()
-        changed, rest, is_complete = await self._database.transact(work)
+        try:
+            changed, rest, is_complete = await self._database.transact(work)
+        except StorageError:
+            # A new first pass follows later. Repeating the page in each round would hold up retention.
+            self._pending.clear()
+            self._rechecked_ms = None
+            raise
         del self._pending[0]
         if rest is not None:
             self._pending.append(rest)  # last, so that a large backlog does not delay the others
