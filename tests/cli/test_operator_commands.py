@@ -204,6 +204,19 @@ def test_doctor_reports_tasks_without_a_function_and_violated_invariants(
     assert cli("doctor", "--database", cli.url)[0] == 1
 
 
+def test_doctor_checks_older_work_only_with_history(
+    cli: Cli, app_db: AppDb, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+):
+    monkeypatch.setattr("landed.ops.monitoring.invariants.NEWEST_CHECKED", 1)
+    backfilled(cli, tmp_path / "a.jsonl", stored("i1"))
+    with app_db.engine.begin() as conn:
+        conn.execute(delete(task_rows))
+    backfilled(cli, tmp_path / "b.jsonl", stored("i2"))
+    assert cli.json("doctor", "--database", cli.url)["broken"] == []
+    (broken,) = cli.json("doctor", "--history", "--database", cli.url)["broken"]
+    assert broken["rule"] == "H14"
+
+
 @on_postgres
 def test_the_doctor_command_reports_a_postgres_session_that_stays_idle_in_a_transaction(
     cli: Cli, app_db: AppDb

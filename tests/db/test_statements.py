@@ -344,9 +344,6 @@ _TIMED = {
         )
     ),
     "overdue": lambda app_context: lambda conn: ending.find_overdue(app_context.on(conn), limit=10),
-    "finish receipts": lambda app_context: (
-        lambda conn: retention.finish_receipts(app_context.on(conn))
-    ),
     "retention": lambda app_context: lambda conn: _sweep(app_context.on(conn), 1),
     "nothing to delete": lambda app_context: lambda conn: _sweep(app_context.on(conn), AGES_US),
     "deadlines": lambda app_context: lambda conn: _look_at_time(app_context.on(conn)),

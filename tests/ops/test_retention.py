@@ -72,7 +72,15 @@ def handled_event(db, id="e", key="invoice/1", **more):
 
 
 def settle(db):
-    return db.transact(lambda conn: retention.finish_receipts(db.on(conn)))
+    killed_actions.erase(db.engine, db.app_context, retention.RetentionPolicy(age_us=10**17))
+
+
+def test_an_event_expires_behind_more_unfinished_events_than_one_batch(app_db, monkeypatch):
+    monkeypatch.setattr(retention, "BATCH", 2)
+    app_db.call(receipts.store_receipts, [work_records.arrival(id) for id in "abc"])
+    handled_event(app_db)
+    expire(app_db, days=2)
+    assert event_ids(app_db) == ["a", "b", "c"]
 
 
 def test_a_late_api_response_that_contradicts_an_erased_effect_result_is_detected(app_db):

@@ -116,6 +116,23 @@ def open_shop(app_db, engine_kind):
 sync_only = pytest.mark.parametrize("engine_kind", ["sync"])
 
 
+@sync_only
+async def test_sweeps_continue_through_more_requests_than_one_compares(
+    open_shop, monkeypatch, capsys
+):
+    monkeypatch.setattr("landed.ops.triage.unknown_requests._COMPARED_MAX", 2)
+    monkeypatch.setattr("landed.ops.triage.unknown_requests._BATCH", 1)
+    async with open_shop() as shop:
+        for name in "abcdefg":
+            await shop.post(name)
+        # The newest request does not wait for its turn.
+        assert [(await shop.incidents())[0]["count"] for _ in range(3)] == [3, 5, 7]
+        for name in "hijk":
+            await shop.post(name)
+        _, output = await shop.cli(capsys, "incidents", "list", "--json")
+        assert json.loads(output)["incidents"][0]["count"] == 11
+
+
 async def test_retries_get_the_response_that_an_operator_has_stored(open_shop):
     async with open_shop() as shop:
         await shop.post("a")

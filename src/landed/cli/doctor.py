@@ -42,11 +42,18 @@ def _doctor(
             "--open-seconds", min=0, help="Report PostgreSQL transactions that are open for longer."
         ),
     ] = OPEN_S,
+    with_history: Annotated[
+        bool,
+        typer.Option(
+            "--history", help="Check the invariants of all stored work. This reads every table."
+        ),
+    ] = False,
 ) -> CommandResult:
     """Check the invariants and settings of a database.
 
     Changes nothing. Exits with 1 if a check fails or an incident is open (see `landed incidents
-    list`).
+    list`). Without --history, the invariants are checked for the newest 1,000 events and effects. With
+    encryption keys, it always reads every payload, to count exactly how many need each key.
 
     With --app, it also reports whether deploying that code would repeat or strand work, or hide the events of
     an aggregate. That is the only check for an application that has only aggregates. On PostgreSQL, it
@@ -66,7 +73,10 @@ def _doctor(
 
     if db is None:
         return _check_only_log(app)
-    violations = db.read_sync(invariants.check)
+    background = db.in_background()
+    violations = (db if with_history else background).read_sync(
+        partial(invariants.check, with_history=with_history)
+    )
     schema = db.read_sync(lambda tx: migrations.read_version(tx.conn))
     settings = db.read_sync(
         lambda tx: _find_weak_settings(tx.conn) + _find_long_transactions(tx.conn, open_s)
@@ -89,17 +99,18 @@ def _doctor(
             remarks += advise_on_pool_size(db.app, registry)
         if db.app._resources.has_once and db.read_sync(lambda tx: _is_behind_pooler(tx.conn)):
             remarks += _advise_on_pooler(db.app)
-        stranded = db.read_sync(lambda tx: releases.find_stranded(tx.conn, registry))
+        stranded = background.read_sync(lambda tx: releases.find_stranded(tx.conn, registry))
         check = partial(releases.check_release, runtime=db.app.runtime, registry=registry)
-        deploy = db.read_sync(lambda tx: check(tx.conn)) + _check_log(db.app, remarks)
+        deploy = background.read_sync(lambda tx: check(tx.conn)) + _check_log(db.app, remarks)
     connections = count_connections(db) if db.is_postgres else None
     counts_by_key = keys_needed(db) if get_encryption_keys().newest is not None else Counter()
-    total = db.read_sync(lambda tx: IncidentList(tx).total())
+    total = background.read_sync(lambda tx: IncidentList(tx, is_exact=True).total())
     requests = db.read_sync(lambda tx: unknown_requests.count(tx.conn))
     document = {
         "application": db.context.name,
         "schema": schema,
         "broken": [item._asdict() for item in violations],
+        "is_history_checked": with_history,
         "settings": settings,
         "remarks": remarks,
         "stranded": [work.name for work in stranded],
@@ -111,6 +122,10 @@ def _doctor(
         "unknown_requests": requests,
     }
     lines = [f"application {db.context.name}, schema {schema}"]
+    if not with_history:
+        lines.append(
+            f"checking the newest {invariants.NEWEST_CHECKED:,} events and effects; --history checks all"
+        )
     if connections is not None:
         lines += connections.describe()
     lines += [
@@ -334,7 +349,7 @@ def _explain_work(db: OpenedDatabase, action: Action, what: str, *, reveal: bool
 
     timelines = db.read_sync(output)
     if db.read_sync(lambda tx: unknown_requests.find_keys(tx.conn, what)):
-        unknown_requests.sweep_sync(db)  # the printed commands apply only to an existing incident
+        unknown_requests.sweep_sync(db, what)  # the printed commands need an incident
     document = db.read_sync(lambda tx: explain_requests(tx, what))
     db.act(audit.audit_timelines, action, {timeline.id: timeline.kind for timeline in timelines})
     document += [

@@ -203,7 +203,7 @@ def _erase_in_database(
     from landed.ops.data.erasure import find_matches, forget
     from landed.ops.timeline import load_timelines
 
-    matches = db.read_sync(lambda tx: find_matches(tx, what, tenant))
+    matches = db.in_background().read_sync(lambda tx: find_matches(tx, what, tenant))
     newest = sorted(matches.ids, reverse=True)[:PREVIEW_ROWS_MAX]
     for timeline in db.read_sync(lambda tx: load_timelines(tx, newest)).values():
         note = " (unfinished)" if timeline.id in matches.needed else ""

@@ -100,8 +100,9 @@ def list_(
         document: Json = {"total": len(matches), "incidents": matches, "next": None, "retrying": []}
     else:
         name = db.context.name
-        sweep_sync(db)
-        document = db.read_sync(
+        while not sweep_sync(db):
+            pass
+        document = db.in_background().read_sync(
             lambda tx: _incident_list(db, tx.conn, devices).document(name, "", after)
         )
     total = document["total"]
@@ -158,7 +159,7 @@ def show(
             items = _incident_list(db, tx.conn, devices).items(id)["items"]
             return items, {timeline.id: timeline.kind for timeline in timelines}
 
-        incident["items"], kinds = db.read_sync(read)
+        incident["items"], kinds = db.in_background().read_sync(read)
         for item in incident["items"]:
             details = item["incident"]["details"] if item["incident"] else ()
             lines.append("  ".join(("", item["subject"], item["id"], *map(": ".join, details))))
@@ -379,7 +380,7 @@ def _incident_list(
 ) -> IncidentList:
     from landed.ops.triage.incidents import IncidentList
 
-    return IncidentList(db.context.on(conn), devices)
+    return IncidentList(db.context.on(conn), devices, is_exact=True)
 
 
 def _find_incidents(
@@ -397,8 +398,8 @@ def _find_incidents(
     from landed.ops.triage.unknown_requests import sweep_sync
 
     if db is not None:
-        sweep_sync(db)
-        return db.read_sync(
+        sweep_sync(db, subject or "")
+        return db.in_background().read_sync(
             lambda tx: _incident_list(db, tx.conn, devices).find_open(
                 subject or "", is_narrow=True, with_related=with_related
             )

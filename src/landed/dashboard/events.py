@@ -98,7 +98,7 @@ class Events:
             if ids is not None:
                 query = query.where(receipts.c.receipt_id.in_(ids))
             rows = db.conn.execute(
-                query.order_by(receipts.c.received_at.desc()).limit(EVENTS_SHOWN)
+                query.order_by(receipts.c.receipt_id.desc()).limit(EVENTS_SHOWN)
             ).all()
             progress = _load_states(db, rows)
             return [self._format_event(row, progress[row.receipt_id]) for row in rows]

@@ -177,7 +177,7 @@ class Database:
     def in_background(self) -> Self:
         """Return a copy for work that may be slow, which always leaves a connection to other work.
 
-        Its reads run in a transaction, so that PostgreSQL does not compile them and can time them out.
+        Its reads run in a transaction, so that PostgreSQL uses indexes, compiles nothing and can time them out.
         """
         return self.with_priority(Priority.BACKGROUND)
 
@@ -353,7 +353,10 @@ class Database:
                         if self.is_postgres and (is_read_committed or is_slow_read):
                             _lower_isolation(conn)
                         if self.is_postgres and not is_configured:
-                            conn.exec_driver_sql(self._build_settings(lock_wait_s, by_key=by_key))
+                            settings = self._build_settings(
+                                lock_wait_s, by_key=by_key, is_slow_read=is_slow_read
+                            )
+                            conn.exec_driver_sql(settings)
                             if by_key:
                                 conn.execution_options(**{BY_KEY: True})
                         result = work(context.on(conn))
@@ -401,7 +404,9 @@ class Database:
             _sleep(_FULL_SERVER_PAUSE_S)
             deadline.restart()
 
-    def _build_settings(self, lock_wait_s: float | None, *, by_key: bool) -> str:
+    def _build_settings(
+        self, lock_wait_s: float | None, *, by_key: bool, is_slow_read: bool
+    ) -> str:
         timeout_s = self.server.timeout_s
         limits_s = {
             # Before the deadline, so that a slow statement does not look like a silent server.
@@ -418,6 +423,14 @@ class Database:
         disabled = ["jit"]
         if by_key:
             disabled += ["enable_seqscan", "enable_hashjoin", "enable_mergejoin"]
+        if is_slow_read:
+            # Under a LIMIT, the planner expects a scan to end early. Backlogs are not spread that evenly.
+            disabled += [
+                "enable_seqscan",
+                "enable_bitmapscan",
+                "enable_hashjoin",
+                "enable_mergejoin",
+            ]
         return f"SELECT {DURABLE}" + "".join(
             f", pg_catalog.set_config('{name}', '{value}', true)"
             for name, value in {**settings, **dict.fromkeys(disabled, "off")}.items()

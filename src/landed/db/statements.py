@@ -42,6 +42,7 @@ from sqlalchemy import (
     select,
     text,
     true,
+    tuple_,
 )
 from sqlalchemy.dialects import postgresql, sqlite
 from sqlalchemy.sql.schema import Table
@@ -75,6 +76,7 @@ _IDS: Final = _Ids()
 Values = Mapping[str, Any]
 """Parameter values by name, for one row or one statement."""
 Insert = postgresql.Insert | sqlite.Insert
+_PAGE: Final = 500
 _AT: Final = "at_us"
 _ROWS: Final = "its_rows"
 _BLOBS: Final = "its_blobs"
@@ -106,6 +108,46 @@ def sql_literals(*values: str) -> list[ColumnElement[str]]:
     values in the same order as in the index.
     """
     return [literal_column(f"'{value}'") for value in values]
+
+
+def as_bound(now: ColumnElement[int]) -> ColumnElement[int]:
+    """Return the clock as a subquery. PostgreSQL does not use a volatile function to limit an index scan."""
+    return select(now).scalar_subquery()
+
+
+def exists_by_index(*conditions: ColumnElement[bool]) -> ColumnElement[bool]:
+    """Return an ``EXISTS`` condition. Its ``OFFSET 0`` keeps PostgreSQL from planning a table scan."""
+    return select(1).where(*conditions).offset(literal_column("0")).exists()
+
+
+def select_page(
+    query: Select[Any], after: Sequence[Any] | None, limit: int, *, key_length: int = 1
+) -> Select[Any]:
+    """Select the ``limit`` rows that follow the row ``after``, or the first ones if it is ``None``.
+
+    The query's first ``key_length`` columns are its order. They must be unique, and the first needs an index.
+    """
+    key = list(query.selected_columns)[:key_length]
+    if after is not None:
+        query = query.where(key[0] >= after[0], tuple_(*key) > tuple(after[:key_length]))
+    return query.order_by(*key).limit(limit)
+
+
+def read_in_pages(conn: Connection, query: Select[Any], *, key_length: int = 1) -> Iterator[Any]:
+    """Yield all rows of a query like that of ``select_page``, with one statement for each page."""
+    after = None
+    while rows := conn.execute(select_page(query, after, _PAGE, key_length=key_length)).all():
+        yield from rows
+        after = rows[-1]
+
+
+def distinct_values(column: ColumnElement[str], *conditions: ColumnElement[bool]) -> Select[Any]:
+    """Build a query for the distinct values of an index's first column, with one probe for each."""
+    lowest = select(column).where(*conditions).order_by(column).limit(1)
+    names = select(lowest.scalar_subquery().label("name")).cte("names", recursive=True)
+    following = lowest.where(column > names.c.name).scalar_subquery()
+    names = names.union_all(select(following).where(names.c.name.is_not(None)))
+    return select(names).where(names.c.name.is_not(None))
 
 
 def distinct_pairs(table: Table, first: str, second: str, *not_null: str) -> Select[Any]:

@@ -659,6 +659,11 @@ Index(
     **_NOT_CLOSED,
 )
 Index(PREFIX + "incidents_oldest", incidents.c.opened_at, **_NOT_CLOSED)
+Index(
+    PREFIX + "incidents_requests",
+    incidents.c.subject_id,
+    **partial_index("state <> 'closed' AND kind = 'unknown_request'"),
+)
 Index(PREFIX + "incidents_subject", incidents.c.subject_id)
 Index(
     PREFIX + "incidents_closed",
@@ -691,6 +696,7 @@ audit_log: Final = Table(
 )
 withhold_privileges(audit_log, "DELETE")
 Index(PREFIX + "audit_log_subject", audit_log.c.subject, audit_log.c.at)
+Index(PREFIX + "audit_log_actions", audit_log.c.action, audit_log.c.at)
 Index(PREFIX + "audit_log_newest", audit_log.c.at)
 
 

@@ -46,6 +46,7 @@ from landed._internal.keys import if_readable
 from landed.db.connection import DATABASE_CLOCK, DURABLE, insert_into, is_among, is_postgres
 from landed.db.deadlines import limit_idle_time
 from landed.db.markers import FINGERPRINT_BYTES
+from landed.db.statements import as_bound, read_in_pages
 from landed.idempotency.problems import STATUS_OF, ProblemCode, key_problem
 from landed.idempotency.route_errors import RouteError
 from landed.idempotency.tables import fences, keys
@@ -554,7 +555,7 @@ def resolve(conn: Connection, digest: bytes, response: StoredResponse) -> bool:
 
 def erase_expired(conn: Connection, ttl_us: int, *, rows_max: int) -> int:
     """Erase at most ``rows_max`` outcomes that are older than ``ttl_us``, and return the count."""
-    is_old = keys.c.recorded_at < _now(conn) - min(ttl_us, _VERSION_MAX // 2)
+    is_old = keys.c.recorded_at < as_bound(_now(conn)) - min(ttl_us, _VERSION_MAX // 2)
     is_abandoned = keys.c.is_repeatable & (keys.c.unknown_at <= _now(conn))
     expired_keys = (
         select(keys.c.key_digest)
@@ -569,9 +570,10 @@ def erase_expired(conn: Connection, ttl_us: int, *, rows_max: int) -> int:
 
 def find_responses(conn: Connection, scopes: Collection[str]) -> Sequence[bytes]:
     """Return the digests of the keys in these scopes that have not been erased."""
-    is_in_scope = keys.c.scope_digest.in_([digest_parts(scope.encode()) for scope in scopes])
-    query = select(keys.c.key_digest).where(is_in_scope, keys.c.erased_at.is_(None))
-    return conn.scalars(query).all()
+    digests = {digest_parts(scope.encode()) for scope in scopes}
+    query = select(*keys.c["recorded_at", "key_digest", "scope_digest"])
+    rows = read_in_pages(conn, query.where(keys.c.erased_at.is_(None)), key_length=2)
+    return list(dict.fromkeys(row.key_digest for row in rows if row.scope_digest in digests))
 
 
 def erase_responses(conn: Connection, digests: Sequence[bytes]) -> int:

@@ -5,13 +5,14 @@ from __future__ import annotations
 import asyncio
 import logging
 import math
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from datetime import timedelta
-from functools import cache, partial
-from typing import Final, NamedTuple
+from functools import partial
+from typing import Any, Final, NamedTuple
+from uuid import UUID
 
-from sqlalchemy import Connection, select, update
+from sqlalchemy import Connection, Row, select, update
 
 from landed._internal.config import ENVIRON
 from landed._internal.durations import parse_duration
@@ -19,6 +20,7 @@ from landed._internal.errors import StorageError
 from landed.db import key_values
 from landed.db.connection import AppConnection
 from landed.db.database import Database
+from landed.db.statements import distinct_values
 from landed.db.tables import meta, receipts
 from landed.effects.api import format_error
 from landed.inbox.admission import Delivery, DeliveryVerifier
@@ -61,14 +63,14 @@ def read_pages(
     types = list(dict.fromkeys((*config.types, *stored_types)))
     if not types or not interval:
         return
-    for body in database.read_sync(lambda db: _read_webhooks(db.conn, source)):
-        events.check_covers(body)
+    webhooks = database.read_sync(lambda db: _read_webhooks(db.conn, source))
+    for webhook in webhooks:
+        if isinstance(webhook.body, bytes):
+            events.check_covers(webhook.body)
+    version = next((webhook.schema_version for webhook in webhooks if webhook.schema_version), None)
     verifier = DeliveryVerifier(registry=registry, now_us=database.context.wall_us)
     verified = Verified(source=source, key_id="", method=LISTED)
     delivery = Delivery(headers={}, body=b"", transport="catch-up")
-    read_webhook_version = cache(
-        lambda: database.read_sync(lambda db: _read_webhook_version(db.conn, source))
-    )
     for page in events.read(interval.start, interval.stop, types):
         arrivals: list[NewReceipt] = []
         for body in page:
@@ -78,27 +80,25 @@ def read_pages(
                     if isinstance(arrival, NewReceipt):
                         arrivals.append(arrival)
         routed = database.read_sync(partial(_route, arrivals)) if arrivals else []
-        yield [_quarantine_if_other_version(arrival, read_webhook_version()) for arrival in routed]
+        yield [_quarantine_if_other_version(arrival, version) for arrival in routed]
 
 
 def _route(arrivals: list[NewReceipt], db: AppConnection) -> list[NewReceipt]:
     return route(db.conn, arrivals)
 
 
-def _read_webhooks(conn: Connection, source: str) -> list[bytes]:
-    """Return the readable bodies of the source's latest webhooks."""
-    is_webhook = receipts.c.source == source, receipts.c.auth_method != LISTED
-    query = select(receipts.c.body).where(*is_webhook).order_by(receipts.c.receipt_id.desc())
-    return [
-        body for body in conn.scalars(query.limit(_WEBHOOKS_CHECKED)) if isinstance(body, bytes)
-    ]
-
-
-def _read_webhook_version(conn: Connection, source: str) -> str | None:
-    """Return the API version of the source's latest webhook."""
-    is_webhook = receipts.c.source == source, receipts.c.auth_method != LISTED
-    query = select(receipts.c.schema_version).where(*is_webhook, receipts.c.schema_version != "")
-    return conn.scalar(query.order_by(receipts.c.receipt_id.desc()).limit(1))
+def _read_webhooks(conn: Connection, source: str) -> Sequence[Row[Any]]:
+    """Return the ``body`` and the ``schema_version`` of the source's latest webhooks, newest first."""
+    id = receipts.c.receipt_id
+    is_of_source = receipts.c.source == source
+    # The index has a source's events in the order of time only within each type.
+    newest = select(id).where(is_of_source, receipts.c.auth_method != LISTED)
+    newest = newest.order_by(receipts.c.received_at.desc()).limit(_WEBHOOKS_CHECKED)
+    ids: list[UUID] = []
+    for event_type in conn.scalars(distinct_values(receipts.c.type, is_of_source)).all():
+        ids += conn.scalars(newest.where(receipts.c.type == event_type))
+    query = select(*receipts.c["body", "schema_version"]).order_by(id.desc())
+    return conn.execute(query.where(id.in_(sorted(ids)[-_WEBHOOKS_CHECKED:]))).all()
 
 
 def _quarantine_if_other_version(arrival: NewReceipt, webhook_version: str | None) -> NewReceipt:

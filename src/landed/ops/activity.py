@@ -11,6 +11,7 @@ import json
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cache, cached_property
+from itertools import islice
 from typing import Any, Final, NamedTuple
 from uuid import UUID
 
@@ -18,12 +19,15 @@ from sqlalchemy import (
     ARRAY,
     Column,
     ColumnElement,
+    FromClause,
     Row,
+    Select,
     Table,
     Text,
     and_,
     cast,
     func,
+    literal_column,
     select,
     text,
     true,
@@ -33,9 +37,19 @@ from sqlalchemy import (
 from landed._internal.tenants import format_subject, scoped
 from landed.db import lineage
 from landed.db.connection import AppConnection, equals_keeping_order, is_postgres
-from landed.db.statements import distinct_pairs
+from landed.db.statements import (
+    NUMBER,
+    TEXT,
+    Prepared,
+    StatementParts,
+    as_bound,
+    distinct_pairs,
+    distinct_values,
+)
 from landed.db.tables import (
+    CLAIM_ORDER,
     FAILING_TASKS,
+    FREE_TASKS,
     UNHANDLED_RECEIPTS,
     effects,
     finished_tasks,
@@ -50,7 +64,7 @@ from landed.effects.store.restores import suspicion_of
 from landed.ops.timeline import find_related
 from landed.worker.store import claims, subscriptions
 from landed.worker.store.incidents import IS_OPEN
-from landed.worker.store.tasks import all_tasks
+from landed.worker.store.tasks import HANDLE_QUEUE, all_tasks, queue_of
 
 PAGE_SIZE: Final = 50
 COUNT_MAX: Final = 10_000
@@ -254,9 +268,12 @@ class Activity:
         return {item.function: item for item in reversed(items)}
 
     def counts(self) -> dict[str, int]:
-        """Return the numbers of unfinished items by state. Each stops at ``COUNT_MAX``."""
+        """Return the numbers of unfinished items by state. Each stops at ``COUNT_MAX``.
 
-        def count(table: Table, *conditions: Any) -> Any:
+        If that many are retrying, more may be waiting than were counted.
+        """
+
+        def count(table: FromClause, *conditions: Any) -> Any:
             rows = select(table.c.state).where(*conditions).limit(COUNT_MAX)
             return select(func.count()).select_from(rows.subquery()).scalar_subquery()
 
@@ -268,10 +285,19 @@ class Activity:
         names = {function.name for function in self.functions}
         is_listed = tasks.c.kind.in_(_KIND_OF_TASK), tasks.c.function.in_(names)
         is_running = tasks.c.task_id.in_(self._running)
-        is_waiting = (*is_listed, tasks.c.state == "queued", tasks.c.last_error.is_(None))
+        queued = (
+            select(*tasks.c["task_id", "state", "last_error"])
+            .where(*is_listed, tasks.c.state == "queued")
+            .order_by(
+                *tasks.c["kind", "function"]
+            )  # the order of the index that serves all conditions
+            .limit(2 * COUNT_MAX + len(self._running))
+            .subquery()
+        )
+        is_waiting = queued.c.last_error.is_(None), queued.c.task_id.not_in(self._running)
         queries = {
             "running": count_effects("sending") + len(self._running),
-            "waiting": count_effects("pending") + count(tasks, *is_waiting, ~is_running),
+            "waiting": count_effects("pending") + count(queued, *is_waiting),
             "retrying": count_effects("retry")
             + count(tasks, text(FAILING_TASKS), ~is_running, tasks.c.kind.concat("") != "alert"),
             "unknown": count_effects("unknown"),
@@ -289,7 +315,7 @@ class Activity:
             for kind, name in self._conn.execute(query)
             if kind in _KIND_OF_TASK
         }
-        names = self._conn.scalars(select(_distinct(effects.c.function)))
+        names = self._conn.scalars(_EFFECT_FUNCTIONS)
         functions |= {Function("effect", name, EFFECT) for name in names}
         return sorted(functions, key=lambda function: (KINDS.index(function.kind), *function[1:]))
 
@@ -297,16 +323,16 @@ class Activity:
 
     @cached_property
     def _running(self) -> set[UUID]:
-        """The tasks that a worker holds. Only due entries are read, because only they are claimed."""
-        names = claims.list_functions(self._db)
-        query = select(tasks.c.task_id).where(
-            tasks.c.queue.in_({name for name, _ in names}),
-            tasks.c.function.in_({name for _, name in names}),
-            tasks.c.ready_at <= self.now_us,
-            (tasks.c.lease_until > self.now_us) | tasks.c.run_lock.is_not(None),
-            tasks.c.kind.concat("").in_(_KIND_OF_TASK),
-        )
-        return set(self._conn.scalars(query.limit(COUNT_MAX))) if names else set()
+        """The tasks that a worker holds, among the first ``COUNT_MAX`` that are due for each function.
+
+        Claims take those first, apart from the turns of tenants. An index of leases would slow every claim.
+        """
+        running = set(self._conn.scalars(_WITH_RUN_LOCK))
+        for queue, name in claims.list_functions(self._db):
+            if queue == HANDLE_QUEUE or queue.startswith(queue_of("message", "")):
+                leased = _LEASED.execute(self._db, queue=queue, function=name, limit=COUNT_MAX)
+                running.update(leased.scalars())
+        return set(islice(running, COUNT_MAX))
 
     def _find_positions(self, filter: Filter) -> Iterator[ItemPosition]:
         functions = [
@@ -403,8 +429,8 @@ class Activity:
         is_failing = and_(text(FAILING_TASKS), ~is_running)
         # Otherwise the planner may walk the primary key for its order, past every waiting task.
         rows = select(*tasks.c["task_id", "kind", "function", "tenant"])
-        few = rows.where(is_running if filter.state == "running" else is_failing).cte("few")
-        few = few.prefix_with("MATERIALIZED")
+        rows = rows.where(is_running if filter.state == "running" else is_failing)
+        few = rows.order_by(tasks.c.created_at.desc()).offset(literal_column("0")).subquery()
         query = select(few.c.task_id).where(
             tuple_(few.c.kind, few.c.function).in_(
                 [(function.stored_kind, function.name) for function in functions]
@@ -412,7 +438,9 @@ class Activity:
             filter.created_within(few.c.task_id),
             filter.of_tenant(few.c.tenant),
         )
-        query = query.order_by(few.c.task_id.desc()).limit(PAGE_SIZE + 1)
+        # The index has the order of created_at, which differs slightly from that of the ids.
+        candidates = query.limit(COUNT_MAX).subquery()
+        query = select(candidates).order_by(candidates.c.task_id.desc()).limit(PAGE_SIZE + 1)
         return map(_position_at_creation, self._conn.scalars(query))
 
     def _unhandled_events(self, filter: Filter) -> Iterator[ItemPosition]:
@@ -582,12 +610,29 @@ _TASK_FUNCTIONS: Final = [
     distinct_pairs(tasks, "kind", "function", "key").limit(FUNCTIONS_MAX),
     distinct_pairs(finished_tasks, "kind", "function").limit(FUNCTIONS_MAX),
 ]
+_EFFECT_FUNCTIONS: Final = distinct_values(effects.c.function).limit(FUNCTIONS_MAX)
 _EVENT_COLUMNS: Final = "event_id type subject disposition tenant"
 _ACTIONS: Final[Mapping[str, tuple[str, ...]]] = {
     "waiting": ("cancel",),
     "retrying": ("retry", "cancel"),
     "failed": ("retry", "cancel"),
 }
+
+
+def _select_leased(parts: StatementParts) -> Select[Any]:
+    now = as_bound(parts.now)
+    due = select(*tasks.c["task_id", "lease_until"]).where(
+        tasks.c.queue == parts["queue"],
+        tasks.c.function == parts["function"],
+        text(FREE_TASKS),
+        now >= CLAIM_ORDER,
+    )
+    first = due.order_by(CLAIM_ORDER).limit(parts["limit"]).subquery()
+    return select(first.c.task_id).where(first.c.lease_until > now)
+
+
+_LEASED: Final = Prepared(_select_leased, queue=TEXT, function=TEXT, limit=NUMBER)
+_WITH_RUN_LOCK: Final = select(tasks.c.task_id).where(tasks.c.run_lock.is_not(None))
 
 
 def _unhandled_event(row: Row[Any]) -> Item:
@@ -617,14 +662,3 @@ def _newest_first(items: Iterable[Item]) -> list[Item]:
 @cache  # building an alias takes longer than running the query
 def _alias(table: Table) -> Any:
     return table.alias("candidate")
-
-
-@cache
-def _distinct(column: Column[Any]) -> Any:
-    """Return a subquery of a column's distinct values that takes one index probe for each."""
-    value = _alias(column.table).c[column.name]
-    lowest = select(value).order_by(value).limit(1)
-    names = select(lowest.scalar_subquery().label("name")).cte("names", recursive=True)
-    following = lowest.where(value > names.c.name).scalar_subquery()
-    names = names.union_all(select(following).where(names.c.name.is_not(None)))
-    return select(names).where(names.c.name.is_not(None)).limit(FUNCTIONS_MAX).subquery()

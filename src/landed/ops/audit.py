@@ -281,8 +281,12 @@ def list_payload_access(
     conn: Connection, ids: Collection[UUID | str] | None, *, limit: int
 ) -> list[RowMapping]:
     """Return the audit records of payload access, newest first, optionally only for ``ids``."""
-    query = select(audit_log).where(audit_log.c.action.in_([REVEAL, TIMELINE]))
-    if ids is not None:
+    newest = select(audit_log).order_by(audit_log.c.at.desc()).limit(limit)
+    if ids is None:
+        queries = [newest.where(audit_log.c.action == action) for action in (REVEAL, TIMELINE)]
+    else:
         subjects = [f"{kind}/{id}" for kind in (*KINDS, AGGREGATE, REQUEST) for id in ids]
-        query = query.where(audit_log.c.subject.in_(subjects))
-    return list(conn.execute(query.order_by(audit_log.c.at.desc()).limit(limit)).mappings())
+        is_access = audit_log.c.action.concat("").in_([REVEAL, TIMELINE])  # not through its index
+        queries = [newest.where(audit_log.c.subject.in_(subjects), is_access)]
+    rows = [row for query in queries for row in conn.execute(query).mappings()]
+    return sorted(rows, key=lambda row: row["at"], reverse=True)[:limit]

@@ -59,6 +59,8 @@ class Housekeeper(ConditionalLoop):
         self.interval_s = worker_context.worker_settings.gauge_every_s
         self._policy = policy_of(worker_context.registry)
         self._missing = _MissingFunctions(worker_context)
+        self._unclaimed_positions: releases.Positions = {}
+        self._last_scheduled_id: UUID | None = None
         self._swept_ms: float | None = None
         self._position = retention.SweepPosition()
         self._shares_one_writer = not worker_context.database.is_postgres
@@ -76,7 +78,9 @@ class Housekeeper(ConditionalLoop):
         if self._is_due(self._gauged_ms, self._worker_context.worker_settings.gauge_every_s):
             self._gauged_ms = self._now_ms()
             changed += await self._check_unknown_outcomes()
-            changed += await self._worker_context.database.transact(self._report_unclaimed_effects)
+            changed += await self._worker_context.database.transact(
+                self._report_unclaimed_effects, by_key=True
+            )
             await self._missing.begin_pass()
             forget = partial(forget_removed_schedules, registry=self._worker_context.registry)
             await self._worker_context.database.transact(forget)
@@ -92,7 +96,7 @@ class Housekeeper(ConditionalLoop):
 
     def _report_unclaimed_effects(self, db: AppConnection) -> int:
         apis = effects_of(self._worker_context.registry).apis
-        return releases.report_unclaimed_effects(db, apis, limit=BATCH)
+        return releases.report_unclaimed_effects(db, apis, self._unclaimed_positions, limit=BATCH)
 
     async def _unblock_stranded(self) -> int:
         database = self._worker_context.database
@@ -153,9 +157,12 @@ class Housekeeper(ConditionalLoop):
         def _work(db: AppConnection) -> int:
             now_us = db.now_us()
             reported = sum(self._check_age(db, effect, now_us) for effect in views(db.conn, ids))
-            return reported + schedule_added_lookups(db, effects_of(worker_context.registry))
+            scheduled, self._last_scheduled_id = schedule_added_lookups(
+                db, effects_of(worker_context.registry), self._last_scheduled_id
+            )
+            return reported + scheduled
 
-        return await worker_context.database.transact(_work)
+        return await worker_context.database.transact(_work, by_key=True)
 
     def _check_age(self, db: AppConnection, effect: EffectView, now_us: int) -> bool:
         worker_context = self._worker_context
@@ -189,7 +196,7 @@ class Housekeeper(ConditionalLoop):
         while not deleted:
             batch = partial(retention.sweep, policy=self._policy, position=self._position)
             started_ms = self._now_ms()
-            deleted, position = await worker_context.database.transact(batch)
+            deleted, position = await worker_context.database.transact(batch, by_key=True)
             if self._shares_one_writer and position and position.stage == self._position.stage:
                 # SQLite's lock is not fair, so consecutive batches would lock out other processes.
                 await asyncio.sleep((self._now_ms() - started_ms) / 1000)

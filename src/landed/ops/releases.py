@@ -23,7 +23,6 @@ from sqlalchemy import (
     Connection,
     Select,
     delete,
-    exists,
     func,
     select,
     update,
@@ -33,14 +32,21 @@ from landed._internal.errors import ConfigurationError
 from landed._internal.keys import if_readable
 from landed.db import key_values, saved_clock
 from landed.db.connection import AppConnection, equals_keeping_order, uuid_text
-from landed.db.statements import distinct_pairs, sql_literals
+from landed.db.statements import (
+    as_bound,
+    distinct_pairs,
+    distinct_values,
+    exists_by_index,
+    select_page,
+    sql_literals,
+)
 from landed.db.tables import effects, meta
 from landed.db.tables import incidents as incident_rows
 from landed.db.tables import tasks as task_rows
 from landed.effects.loops.executor import MISMATCH, report_undeclared
 from landed.effects.registry import effects_of
 from landed.effects.rules.states import TERMINAL, EffectState
-from landed.effects.store.records import effect_queue, is_not_terminal, views
+from landed.effects.store.records import effect_queue, views
 from landed.inbox.registry import sources_of
 from landed.worker.definitions.registry import Registry
 from landed.worker.runtime import Runtime
@@ -60,6 +66,9 @@ _STARTED: Final = "release/"
 _RETIRED: Final = "retired/"
 TENANTS: Final = "option tenants"
 _FIELD: Final = re.compile(r"\{(\w+)")
+_IS_OPEN_EFFECT: Final = effects.c.state.in_(
+    sql_literals(*(state.value for state in EffectState if state not in TERMINAL))
+)
 _CHECKED_MAX: Final = 1000
 """The number of a function's waiting calls that are checked against its new parameters."""
 
@@ -299,9 +308,7 @@ def _select_unfinished(name: str) -> Select[Any]:
     """Return a query for the stored arguments of a declaration's unfinished work."""
     kind, _, stored_name = name.partition(" ")
     if kind == "effect":
-        states = sql_literals(*(state.value for state in EffectState if state not in TERMINAL))
-        is_open = effects.c.function == stored_name, effects.c.state.in_(states)
-        return select(effects.c.payload).where(*is_open)
+        return select(effects.c.payload).where(effects.c.function == stored_name, _IS_OPEN_EFFECT)
     kinds = {"outbox": ["message"], "job": ["job"]}.get(kind, ["handler", "done"])
     row = task_rows.c
     return select(row.body).where(
@@ -359,18 +366,23 @@ def find_stranded(conn: Connection, registry: Registry) -> list[StrandedWork]:
     registered_names = {name for handler in registry.all_handlers() for name in handler.names}
     registered_names |= {"alerts", *registry.destinations, *registry.arguments}
     totals = func.count(), func.min(task_rows.c.ready_at)
-    of_tasks = select(task_rows.c.function, *totals).where(tasks.IS_TASK)
+    names = set(conn.scalars(distinct_values(effects.c.function))) - registered_names
     of_effects = (
         select(effects.c.function, *totals)
         .outerjoin(task_rows, task_rows.c.task_id == effects.c.effect_id)
-        .where(is_not_terminal(effects.c.state))
+        .where(effects.c.function.in_(names), _IS_OPEN_EFFECT)
     )
+    queries = [(of_effects, True)] if names else []
+    for queue, name in conn.execute(distinct_pairs(task_rows, "queue", "function")).all():
+        if name and name not in registered_names:
+            of_tasks = select(task_rows.c.function, *totals).where(tasks.IS_TASK)
+            queries.append(
+                (of_tasks.where(task_rows.c.queue == queue, task_rows.c.function == name), False)
+            )
     registered_functions = set(map(display_name, registered_names))
     stranded: dict[str, StrandedWork] = {}
-    for query, is_effect in ((of_tasks, False), (of_effects, True)):
+    for query, is_effect in queries:
         for name, size, due_us in conn.execute(query.group_by(query.selected_columns.function)):
-            if name in registered_names:
-                continue
             # If a whole handler is missing, one remove-handler covers all of its event types.
             shown = name if display_name(name) in registered_functions else display_name(name)
             earlier = stranded.get(shown, StrandedWork(shown, 0, None, is_effect))
@@ -533,26 +545,35 @@ def _lock_idle(
     return sorted(db.conn.scalars(query.with_for_update(skip_locked=True)))
 
 
-def report_unclaimed_effects(db: AppConnection, known: Collection[str], *, limit: int) -> int:
+Positions = dict[tuple[str, str], Sequence[Any]]
+"""The last row that was examined, by queue and function."""
+
+
+def report_unclaimed_effects(
+    db: AppConnection, known: Collection[str], positions: Positions, *, limit: int
+) -> int:
     """Open incidents for overdue calls to external APIs that the application does not define.
 
     ``known`` has the names of the APIs that it defines. Its workers never make calls to other APIs,
-    so those calls would wait unnoticed. Returns the number of calls reported.
+    so those calls would wait unnoticed. It examines ``limit`` calls of each function, and advances
+    ``positions``. Returns the number of calls reported.
     """
-    queues = {name for name, _ in list_functions(db) if name.startswith(effect_queue(""))}
-    queues -= {effect_queue(name) for name in known}
-    if not queues:
-        return 0
-    overdue = db.conn.execute(
-        select(task_rows.c.task_id)
-        .where(
-            task_rows.c.queue.in_(sorted(queues)),
-            _is_overdue(db),
-            _is_idle(db),
-            ~_is_reported(db, MISMATCH),
-        )
-        .limit(limit)
-    ).all()
+    known_queues = {effect_queue(name) for name in known}
+    is_new = (_is_idle(db) & ~_is_reported(db, MISMATCH)).label("is_new")
+    calls = select(*task_rows.c["ready_at", "task_id"], is_new).where(_is_overdue(db))
+    overdue: list[Any] = []
+    for queue, name in list_functions(db):
+        if (
+            queue.startswith(effect_queue(""))
+            and queue not in known_queues
+            and len(overdue) < limit
+        ):
+            query = calls.where(task_rows.c.queue == queue, task_rows.c.function == name)
+            after = positions.pop((queue, name), None)
+            page = db.conn.execute(select_page(query, after, limit, key_length=2)).all()
+            if len(page) == limit:
+                positions[queue, name] = page[-1]
+            overdue += [row for row in page if row.is_new]
     if not overdue:
         return 0
     for effect in views(db.conn, [row.task_id for row in overdue]):
@@ -567,7 +588,7 @@ def report_unclaimed_effects(db: AppConnection, known: Collection[str], *, limit
 
 
 def _is_overdue(db: AppConnection) -> ColumnElement[bool]:
-    return task_rows.c.ready_at < db.now - GRACE_US
+    return task_rows.c.ready_at < as_bound(db.now) - GRACE_US
 
 
 def _is_idle(db: AppConnection) -> ColumnElement[bool]:
@@ -576,7 +597,7 @@ def _is_idle(db: AppConnection) -> ColumnElement[bool]:
 
 
 def _is_reported(db: AppConnection, kind: str) -> ColumnElement[bool]:
-    return exists().where(
+    return exists_by_index(
         incidents.IS_OPEN,
         incident_rows.c.subject_id == uuid_text(db.conn, task_rows.c.task_id),
         incident_rows.c.kind == kind,

@@ -128,7 +128,8 @@ def _store_and_close_incident(
 def find_open(db: AppConnection) -> list[UUID]:
     """Return the ids of all unfinished effects."""
     query = select(effects.c.effect_id).where(records.is_not_terminal(effects.c.state))
-    return sorted(db.conn.scalars(query))
+    # In one statement, so that no change of state can hide one. The order selects the partial index.
+    return sorted(db.conn.scalars(query.order_by(effects.c.order_domain)))
 
 
 def mark(

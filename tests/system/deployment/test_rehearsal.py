@@ -37,7 +37,7 @@ def test_a_deploy_failover_and_restore_lose_no_acknowledged_work_and_repeat_no_e
     shop.web.stop()
     shop.worker.stop()
     shop.acknowledge_lost_events()
-    assert "every invariant holds" in shop.landed("doctor")
+    assert "every invariant holds" in shop.landed("doctor", "--history")
     summary = (
         f"{len(shop.clients.acknowledged())} acknowledged, {len(shop.may_be_lost)} after the backup; "
         f"retried {dict(shop.clients.failures)}; resolved {dict(shop.resolved)}"

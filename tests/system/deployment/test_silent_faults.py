@@ -96,7 +96,7 @@ def test_the_application_finishes_its_work_after_each_silent_network_fault(
     wait_for("the last requests", shop.clients.finish)
     shop.settle()
     shop.worker.stop()
-    assert "every invariant holds" in shop.landed("doctor")
+    assert "every invariant holds" in shop.landed("doctor", "--history")
     summary = (
         f"{len(shop.clients.acknowledged())} acknowledged; retried {dict(shop.clients.failures)}"
     )

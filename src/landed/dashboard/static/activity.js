@@ -80,7 +80,7 @@ async function refresh(isNewFilter = false) {
   }
   drawFilters(data);
   redraw($("tiles"), Object.entries(data.counts).map(([name, number]) => h("li", {},
-    filterLink({ state: name }, { class: number ? name : null, "data-focus": name }, state(name), h("b", {}, count(number, data.count_max))))));
+    filterLink({ state: name }, { class: number ? name : null, "data-focus": name }, state(name), h("b", {}, count(number, name === "waiting" && data.counts.retrying >= data.count_max ? 0 : data.count_max))))));
   const { kind, function: name, tenant } = filters();
   const scope = name ?? (kind === "event" ? "Handlers and done callbacks" : kind ? `${KINDS[kind]}s` : "All functions");
   drawChart($("chart"), data.chart, tenant ? `${scope}, all tenants` : scope, (since, until) => go({ ...filters(), before: "", since: since.toISOString(), until: until.toISOString() }));

@@ -77,7 +77,7 @@ SELECT landed.landed_copy_grants('FUNCTION', 'landed.landed_end', 'landed.landed
 
 SELECT landed.landed_copy_grants('FUNCTION', 'landed.landed_end', 'landed.landed_copy_grants');
 
-SELECT landed.landed_lock('ACCESS EXCLUSIVE', 'landed.landed_tasks');
+SELECT landed.landed_lock('ACCESS EXCLUSIVE', 'landed.landed_tasks', 'landed.landed_incidents', 'landed.landed_audit_log');
 
 -- This rewrites no row. Claims mark the tasks that are already waiting, a page at a time.
 ALTER TABLE landed.landed_tasks ADD COLUMN IF NOT EXISTS is_blocked BOOLEAN DEFAULT false NOT NULL;
@@ -86,6 +86,10 @@ ALTER TABLE landed.landed_tasks ADD COLUMN IF NOT EXISTS is_blocked BOOLEAN DEFA
 CREATE INDEX CONCURRENTLY IF NOT EXISTS landed_tasks_free ON landed.landed_tasks (queue, function, (ready_at + 0)) WHERE NOT is_blocked;
 
 CREATE INDEX CONCURRENTLY IF NOT EXISTS landed_tasks_tenant_free ON landed.landed_tasks (queue, function, tenant, (ready_at + 0)) WHERE tenant IS NOT NULL AND NOT is_blocked;
+
+CREATE INDEX CONCURRENTLY IF NOT EXISTS landed_incidents_requests ON landed.landed_incidents (subject_id) WHERE state <> 'closed' AND kind = 'unknown_request';
+
+CREATE INDEX CONCURRENTLY IF NOT EXISTS landed_audit_log_actions ON landed.landed_audit_log (action, at);
 
 -- After this lock, no open transaction has removed a task without the triggers below.
 SELECT landed.landed_lock('SHARE ROW EXCLUSIVE', 'landed.landed_tasks');

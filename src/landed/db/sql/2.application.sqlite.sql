@@ -6,6 +6,10 @@ CREATE INDEX main.landed_tasks_free ON landed_tasks (queue, function, (ready_at 
 
 CREATE INDEX main.landed_tasks_tenant_free ON landed_tasks (queue, function, tenant, (ready_at + 0)) WHERE tenant IS NOT NULL AND NOT is_blocked;
 
+CREATE INDEX main.landed_incidents_requests ON landed_incidents (subject_id) WHERE state <> 'closed' AND kind = 'unknown_request';
+
+CREATE INDEX main.landed_audit_log_actions ON landed_audit_log (action, at);
+
 -- SQLite has one writer, so its triggers unblock the next tasks themselves.
 CREATE TRIGGER main.landed_tasks_arrive AFTER INSERT ON landed_tasks WHEN NEW.order_key IS NOT NULL BEGIN
   UPDATE landed_tasks SET is_blocked = NOT is_blocked WHERE task_id = NEW.task_id AND is_blocked <> EXISTS (

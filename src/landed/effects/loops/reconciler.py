@@ -20,7 +20,7 @@ from landed._internal.durations import to_seconds
 from landed._internal.instrumentation import continue_trace
 from landed.db import lineage
 from landed.db.connection import AppConnection
-from landed.db.statements import StatementParts
+from landed.db.statements import StatementParts, exists_by_index
 from landed.db.tables import effects, reconciliations, tasks
 from landed.effects.call.host_limits import BUSY_WAIT_S
 from landed.effects.effect import Effect, find_effect
@@ -363,18 +363,22 @@ class Reconciler(ApiLoop[claims.Claim]):
         )
 
 
-def schedule_added_lookups(db: AppConnection, registry: EffectRegistry) -> int:
+def schedule_added_lookups(
+    db: AppConnection, registry: EffectRegistry, after: UUID | None
+) -> tuple[int, UUID | None]:
     """Schedule a check of the unresolved effects whose lookup was added by a later release.
 
-    Return their number. Call it repeatedly: in a rolling deploy, an old worker may postpone them again.
+    It examines one page, which follows the id ``after``. Return their number, and the next call's ``after``.
+    Call it repeatedly: in a rolling deploy, an old worker may postpone them again.
     """
     names = [effect.name for effect in registry.definitions.values() if effect.contract.lookup]
     digests = [
         digest for digest, contract in list(registry.contracts.items()) if not contract.lookup
     ]
     if not names:
-        return 0
-    was_looked_up = exists().where(
+        return 0, None
+    page = state_changes.find_unresolved(db.conn, limit=_ADDED_LOOKUPS_MAX, after=after)
+    was_looked_up = exists_by_index(
         reconciliations.c.effect_id == effects.c.effect_id,
         reconciliations.c.method == Method.LOOKUP.value,
     )
@@ -382,16 +386,18 @@ def schedule_added_lookups(db: AppConnection, registry: EffectRegistry) -> int:
         tasks.c.task_id == effects.c.effect_id, tasks.c.lease_token.is_(None)
     )
     query = select(effects.c.effect_id).where(
-        state_changes.IS_UNRESOLVED,
-        effects.c.function.in_(names),
+        effects.c.effect_id.in_(page),
+        # As expressions, they keep the planner from using an index other than that of the ids.
+        effects.c.state.concat("").in_(["unknown", "accepted"]),
+        effects.c.function.concat("").in_(names),
         effects.c.contract_digest.in_(digests),
         *(effects.c.reason.is_distinct_from(reason.value) for reason in BEYOND_EVIDENCE),
         ready_at.scalar_subquery() > db.now,
         ~was_looked_up,
     )
-    effect_ids = db.conn.scalars(query.limit(_ADDED_LOOKUPS_MAX)).all()
+    effect_ids = db.conn.scalars(query).all()
     claims.make_due(db, effect_ids)
-    return len(effect_ids)
+    return len(effect_ids), page[-1] if len(page) == _ADDED_LOOKUPS_MAX else None
 
 
 # --- Recovery of abandoned attempts

@@ -16,7 +16,7 @@ from landed._internal.task_errors import NotReplaceableError
 from landed.db import tables
 from landed.db.connection import AppConnection
 from landed.db.lineage import is_sending_blocked, read_restores
-from landed.db.statements import sql_literals
+from landed.db.statements import as_bound, distinct_values, sql_literals
 from landed.db.tables import attempts, effect_causes, effects
 from landed.effects.rules.contracts import Contract
 from landed.effects.rules.states import (
@@ -780,13 +780,13 @@ def _lock_by_key(
 
 # Each condition matches a partial index. Otherwise every poll would scan all effects.
 _MAY_EXPIRE: Final = effects.c.state.in_(sql_literals("pending", "retry", "parked"))
+_COUNTED_MAX: Final = 10_000
 IS_UNRESOLVED: Final = effects.c.state.in_(sql_literals("unknown", "accepted"))
 
 
 def is_expired(now_us: ColumnElement[int]) -> ColumnElement[bool]:
     """Return a SQL condition for effects that are still waiting to be sent after their deadline."""
-    # As a subquery the clock is read once, so that it can bound the index scan.
-    is_past = effects.c.not_after <= select(now_us).scalar_subquery()
+    is_past = effects.c.not_after <= as_bound(now_us)
     return effects.c.not_after.is_not(None) & _MAY_EXPIRE & is_past & ~effects.c.is_contradicted
 
 
@@ -884,19 +884,16 @@ class UnresolvedAge(NamedTuple):
 def get_unresolved_ages(db: AppConnection) -> Sequence[UnresolvedAge]:
     """Count each API's effects with no known result yet, and return the age of the oldest.
 
-    Ages start at the first attempt that may have been executed.
+    Ages start at the first attempt that may have been executed. Each count stops at 10,000.
     """
-    since = func.min(func.coalesce(effects.c.key_known_since, effects.c.created_at))
-    rows = db.conn.execute(
-        select(
-            effects.c.api,
-            (db.now - since).label("age"),
-            func.count().label("n"),
-        )
-        .where(IS_UNRESOLVED)
-        .group_by(effects.c.api)
-    )
-    return [UnresolvedAge(row.api, max(0, int(row.age)), row.n) for row in rows]
+    since = func.coalesce(effects.c.key_known_since, effects.c.created_at).label("since")
+    oldest = select(since).order_by(effects.c.key_known_since).limit(_COUNTED_MAX)
+    ages = []
+    for api in db.conn.scalars(distinct_values(effects.c.api, IS_UNRESOLVED)).all():
+        rows = oldest.where(IS_UNRESOLVED, effects.c.api == api).subquery()
+        age_us, count = db.conn.execute(select(db.now - func.min(rows.c.since), func.count())).one()
+        ages.append(UnresolvedAge(api, max(0, int(age_us or 0)), count))
+    return ages
 
 
 def alert_age_us(db: AppConnection) -> int:
@@ -906,6 +903,6 @@ def alert_age_us(db: AppConnection) -> int:
         columns.kind == "alert", columns.function == "alerts", columns.state.is_not(None)
     )
     # The order of an index, so that it is used even if most tasks are alerts.
-    ordered = alerts.order_by(columns.state, columns.task_id).limit(10_000).subquery()
+    ordered = alerts.order_by(columns.state, columns.task_id).limit(_COUNTED_MAX).subquery()
     age = db.conn.scalar(select(db.now - func.min(ordered.c.created_at)))
     return 0 if age is None else max(0, int(age))

@@ -21,6 +21,7 @@ from sqlalchemy import (
     Select,
     delete,
     select,
+    true,
     update,
 )
 
@@ -29,6 +30,7 @@ from landed._internal.tenants import format_subject, split_scoped
 from landed.db import markers
 from landed.db.connection import AppConnection
 from landed.db.database import Database
+from landed.db.statements import distinct_values, read_in_pages
 from landed.db.tables import (
     attempts,
     audit_log,
@@ -41,6 +43,7 @@ from landed.db.tables import (
     receipts,
     reconciliations,
 )
+from landed.db.tables import tasks as task_rows
 from landed.db.types import Payload, PayloadText, hash_text
 from landed.effects.rules.states import TERMINAL, EffectReason
 from landed.effects.store import markers as effect_markers
@@ -55,6 +58,8 @@ from landed.worker.store import subscriptions
 from landed.worker.store.tasks import MARKER_COLUMNS, TASK, all_tasks, markers_of
 
 _PAGE: Final = 500
+_TASK_TABLES: Final = (task_rows, finished_tasks)
+"""In this order, a search also finds a task that finishes meanwhile."""
 
 
 @dataclass
@@ -121,16 +126,19 @@ def find_matches(db: AppConnection, reference: str, tenant: str | None = None) -
 def _find_by_key(conn: Connection, reference: str) -> Iterator[UUID]:
     """Yield the jobs and effects whose key, or an argument in it, is ``reference``, with or without a prefix."""
     namings = subscriptions.load_namings(conn)
-    jobs = select(*all_tasks.c["task_id", "function", "key", "tenant"]).where(
-        all_tasks.c.kind == "job"
-    )
-    calls = select(*effects.c["effect_id", "function", "effect_key", "tenant"])
-    for query, payload in ((jobs, all_tasks.c.body), (calls, effects.c.payload)):
-        id_column = query.selected_columns[0]
-        for id, function, stored_key, tenant in conn.execute(query):
+    queries = [
+        (
+            select(*table.c["task_id", "function", "key", "tenant"], table.c.kind == "job"),
+            all_tasks.c["task_id", "body"],
+        )
+        for table in _TASK_TABLES
+    ]
+    calls = select(*effects.c["effect_id", "function", "effect_key", "tenant"], true())
+    for query, (id_column, payload) in (*queries, (calls, effects.c["effect_id", "payload"])):
+        for id, function, stored_key, tenant, has_arguments in read_in_pages(conn, query):
             key, _ = split_scoped(stored_key or "")
             search_text = reference if tenant is None else reference.removeprefix(f"{tenant}:")
-            if search_text.rpartition("/")[2] not in key:
+            if not has_arguments or search_text.rpartition("/")[2] not in key:
                 continue
             naming = namings.get(function) or subscriptions.Naming(function)
             prefixed = [f"{prefix}/{key}" for prefix in (naming.about, *naming.names)]
@@ -151,15 +159,22 @@ def _read_argument(conn: Connection, payload: Select[Any], path: str) -> object:
 def _add_consequences(conn: Connection, matches: Matches) -> None:
     """Add the effects, jobs and messages that the matches caused, directly or indirectly."""
     tasks_by_cause: dict[str, list[UUID]] = {}
-    query = select(*all_tasks.c["task_id", "cause_digest"])
-    for id, digest in conn.execute(query.where(all_tasks.c.cause_digest.is_not(None))):
-        tasks_by_cause.setdefault(digest, []).append(id)
+    for table in _TASK_TABLES:
+        for id, digest in read_in_pages(conn, select(*table.c["task_id", "cause_digest"])):
+            if digest is not None:
+                tasks_by_cause.setdefault(digest, []).append(id)
+    # The index of the causes starts with their kind.
+    kind = effect_causes.c.cause_kind
+    has_any_kind = kind.in_(conn.scalars(distinct_values(kind)).all())
     others = matches.receipts | matches.effects
     tasks = set(matches.messages)
     while others or tasks:
         jobs = [row for row in _select_rows(conn, all_tasks.c.task_id, tasks) if row.kind == "job"]
         causes = {*map(str, others), *(f"{row.function}/{row.key}" for row in jobs)}
-        others = {row.effect_id for row in _select_rows(conn, effect_causes.c.cause_id, causes)}
+        others = {
+            row.effect_id
+            for row in _select_rows(conn, effect_causes.c.cause_id, causes, has_any_kind)
+        }
         tasks = {id for cause in causes for id in tasks_by_cause.get(hash_text(cause), ())}
         others -= matches.effects
         tasks -= matches.messages
@@ -315,7 +330,10 @@ def _existing_ids(conn: Connection, id: ColumnElement[Any], ids: Collection[UUID
 
 
 def _select_rows(
-    conn: Connection, column: ColumnElement[Any], values: Iterable[Any]
+    conn: Connection,
+    column: ColumnElement[Any],
+    values: Iterable[Any],
+    *conditions: ColumnElement[bool],
 ) -> Iterator[Any]:
     """Yield the rows of ``column``'s table where it has one of ``values``. Omit payload columns."""
     columns = [
@@ -324,7 +342,7 @@ def _select_rows(
         if not isinstance(candidate.type, Payload | PayloadText)
     ]
     for page in _pages(sorted(values)):
-        yield from conn.execute(select(*columns).where(column.in_(page)))
+        yield from conn.execute(select(*columns).where(column.in_(page), *conditions))
 
 
 def _pages(values: Sequence[Any]) -> Iterator[Sequence[Any]]:

@@ -30,7 +30,8 @@ from landed._internal.config import log_exception
 from landed._internal.durations import to_seconds
 from landed._internal.errors import ConfigurationError
 from landed.db import markers
-from landed.db.connection import AppConnection, is_among, is_postgres, uuid_text
+from landed.db.connection import AppConnection, is_postgres, uuid_text
+from landed.db.statements import exists_by_index, select_page
 from landed.db.tables import (
     FINISHED_STATES,
     alerts,
@@ -185,12 +186,12 @@ class _Batch:
 
     def oldest(self, at: Column[Any], *conditions: Any) -> list[Any]:
         """Return the next ids whose time ``at`` has expired. ``conditions`` select its partial index."""
-        (id,) = at.table.primary_key
-        is_old = at <= self.before_us
-        query = select(at, id).where(is_old, *conditions)
-        if self.after is not None:
-            query = query.where(at >= self.after[0], (at > self.after[0]) | (id > self.after[1]))
-        rows = self.db.conn.execute(query.order_by(at, id).limit(BATCH)).all()
+        return self.read_page(at, at <= self.before_us, *conditions)
+
+    def read_page(self, at: Column[Any], *conditions: Any) -> list[Any]:
+        """Return the next ids in the order of ``at``. ``conditions`` must all be served by its index."""
+        query = select(at, *at.table.primary_key).where(*conditions)
+        rows = self.db.conn.execute(select_page(query, self.after, BATCH, key_length=2)).all()
         if len(rows) == BATCH:
             self.is_full = True
             self.after = (rows[-1][0], rows[-1][1])
@@ -222,17 +223,27 @@ class _Batch:
     def has_recent_incident(self, id: Column[UUID]) -> ColumnElement[bool]:
         """Return a condition: the row has an incident that is open or has not expired."""
         is_recent = IS_OPEN | (incidents.c.closed_at > self.before_us)
-        return _exists(incidents.c.subject_id == uuid_text(self.db.conn, id), is_recent)
-
-
-def _exists(*conditions: ColumnElement[bool]) -> ColumnElement[bool]:
-    """Return an ``EXISTS`` condition. Its ``OFFSET 0`` keeps PostgreSQL from planning a table scan."""
-    return select(1).where(*conditions).offset(literal_column("0")).exists()
+        return exists_by_index(incidents.c.subject_id == uuid_text(self.db.conn, id), is_recent)
 
 
 def _start_aging(batch: _Batch) -> int:
-    """Record the end of finished events, which starts their retention period."""
-    batch.is_full = finish_receipts(batch.db, limit=BATCH) == BATCH
+    """Record the end of events whose work has finished, which starts their retention period.
+
+    An event's work has finished when its handler tasks are done or cancelled, and the effects that they
+    enqueued are in a final state.
+    """
+    id = receipts.c.receipt_id
+    rows = batch.lock(
+        batch.read_page(receipts.c.received_at, receipts.c.finished_at.is_(None)),
+        [id],
+        # As an expression, it keeps the planner from reading all unfinished events through their index.
+        (receipts.c.finished_at + 0).is_(None),
+        receipts.c.disposition.in_(["accepted", "released"]),
+        ~exists_by_index(task_rows.c.cause_id == id),
+        ~has_caused(batch.db.conn, effects.c.state.not_in(_TERMINAL)),
+    )
+    if ids := [row.receipt_id for row in rows]:
+        batch.db.conn.execute(update(receipts).where(id.in_(ids)).values(finished_at=batch.db.now))
     return 0
 
 
@@ -243,14 +254,14 @@ def _delete_tasks(batch: _Batch) -> int:
         batch.oldest(finished_tasks.c.finished_at, text(FINISHED_STATES)),
         tasks.MARKER_COLUMNS,
         # A duplicate that was enqueued while this task finished is stopped only by this row.
-        ~_exists(tasks.has_key(task_rows, finished_tasks.c)),
+        ~exists_by_index(tasks.has_key(task_rows, finished_tasks.c)),
         ~batch.has_recent_incident(finished_tasks.c.task_id),
-        ~_exists(
+        ~exists_by_index(
             receipts.c.receipt_id == finished_tasks.c.cause_id, receipts.c.finished_at.is_(None)
         ),
         # A rerun must know which handlers an operator has discarded, for as long as the event exists.
         (finished_tasks.c.kind != "handler")
-        | ~_exists(other.c.cause_id == finished_tasks.c.cause_id, *is_discarded),
+        | ~exists_by_index(other.c.cause_id == finished_tasks.c.cause_id, *is_discarded),
     )
     markers.write(batch.db, [marker for row in rows for marker in tasks.markers_of(batch.db, row)])
     ids = [row.task_id for row in rows]
@@ -269,8 +280,8 @@ def _delete_effects(batch: _Batch) -> int:
         effects.c.is_contradicted.is_(False),
         ~is_given_up | (effects.c.erased_level == 0),
         ~batch.has_recent_incident(id),
-        ~_exists(task_rows.c.cause_id == id),
-        ~_exists(finished_tasks.c.cause_id == id),
+        ~exists_by_index(task_rows.c.cause_id == id),
+        ~exists_by_index(finished_tasks.c.cause_id == id),
     )
     # The outcome of an abandoned effect is still unknown, so its history is retained.
     abandoned = [row.effect_id for row in rows if row.reason == EffectReason.GIVEN_UP.value]
@@ -296,8 +307,8 @@ def _delete_events(batch: _Batch) -> int:
         compacted.COLUMNS,
         receipts.c.finished_at <= batch.before_us,
         ~batch.has_recent_incident(id),
-        ~_exists(task_rows.c.cause_id == id),
-        ~_exists(
+        ~exists_by_index(task_rows.c.cause_id == id),
+        ~exists_by_index(
             finished_tasks.c.cause_id == id,
             (finished_tasks.c.kind != "handler")
             | (finished_tasks.c.finished_at > batch.before_us)
@@ -305,7 +316,7 @@ def _delete_events(batch: _Batch) -> int:
         ),
         # An effect that still has its payload is unfinished, under review, or not old enough.
         ~has_caused(db.conn, (effects.c.erased_level == 0) | effects.c.finished_at.is_(None)),
-        ~_exists(quarantine.c.receipt_id == id, quarantine.c.decision == "open"),
+        ~exists_by_index(quarantine.c.receipt_id == id, quarantine.c.decision == "open"),
     )
     compacted.write_markers(db, rows)
     ids = [row.receipt_id for row in rows]
@@ -355,32 +366,6 @@ _STAGES: Final[Sequence[Callable[[_Batch], int]]] = (
 # --- Finished events
 
 _TERMINAL = [state.value for state in TERMINAL]
-
-
-def finish_receipts(db: AppConnection, *, limit: int = 500) -> int:
-    """Record the completion time of events whose work has finished. Return their number.
-
-    This starts their retention period. An event's work has finished when its handler tasks are done
-    or cancelled, and the effects that they enqueued are in a final state.
-    """
-    due = (
-        select(receipts.c.receipt_id)
-        .where(
-            receipts.c.finished_at.is_(None),
-            receipts.c.disposition.in_(["accepted", "released"]),
-            ~_exists(task_rows.c.cause_id == receipts.c.receipt_id),
-            ~has_caused(db.conn, effects.c.state.not_in(_TERMINAL)),
-        )
-        .order_by(receipts.c.received_at)
-        .limit(limit)
-        .with_for_update(key_share=True, skip_locked=True)
-    )
-    finished = db.conn.execute(
-        update(receipts)
-        .where(is_among(db.conn, receipts.c.receipt_id, due), receipts.c.finished_at.is_(None))
-        .values(finished_at=db.now)
-    )
-    return finished.rowcount
 
 
 def has_caused(conn: Connection, condition: ColumnElement[bool]) -> ColumnElement[bool]:

@@ -44,7 +44,7 @@ class SharedRead(Generic[T]):
     def __init__(
         self,
         work: Callable[[AppConnection], T],
-        prepare: Callable[[Database], None] = lambda _: None,
+        prepare: Callable[[Database], object] = lambda _: None,
         *,
         priority: Priority,
     ) -> None:

@@ -7,13 +7,15 @@ docs/development/rules/effects.md or docs/development/rules/webhooks.md.
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import Final, NamedTuple
+from typing import Any, Final, NamedTuple, cast
 
-from sqlalchemy import ColumnElement, Connection, Select, and_, exists, func, or_, select
+from sqlalchemy import ColumnElement, Connection, Select, and_, func, or_, select
+from sqlalchemy.sql.visitors import replacement_traverse
 
 from landed._internal.fingerprint import JCS, fingerprint_canonical
 from landed.db.connection import AppConnection, uuid_text
 from landed.db.key_values import has_digest_key, read_installation_id
+from landed.db.statements import exists_by_index
 from landed.db.tables import (
     attempts,
     audit_log,
@@ -31,8 +33,8 @@ from landed.worker.definitions.signatures import to_comparable
 
 SHOWN_MAX: Final = 20
 """The maximum number of violations that are reported per check."""
-PAYLOADS_READ: Final = 1000
-"""The number of recent effects whose fingerprints are recomputed."""
+NEWEST_CHECKED: Final = 1000
+"""The number of each table's rows that are checked without the history. Fingerprints never cover more."""
 
 _TERMINAL = [state.value for state in TERMINAL]
 
@@ -48,16 +50,31 @@ class BrokenInvariant(NamedTuple):
     detail: str
 
 
-def check(db: AppConnection) -> list[BrokenInvariant]:
-    """Run all database consistency checks, and return those that failed. Nothing is written."""
+def check(db: AppConnection, *, with_history: bool = True) -> list[BrokenInvariant]:
+    """Run all database consistency checks, and return those that failed. Nothing is written.
+
+    Without ``with_history``, they cover only the newest ``NEWEST_CHECKED`` rows of each table.
+    """
     violations: list[BrokenInvariant] = []
-    for rule, detail, query in _queries(db.conn):
+    for rule, detail, complete in _queries(db.conn):
+        query = complete if with_history else _limit_to_newest(complete)
         violations += [
             BrokenInvariant(rule, _format_subject(subject), detail)
             for subject in db.conn.execute(query.limit(SHOWN_MAX)).scalars()
         ]
     violations += _check_fingerprints_and_keys(db)
     return violations
+
+
+def _limit_to_newest(query: Select[Any]) -> Select[Any]:
+    """Return a check of the newest rows of its table. UUIDv7 ids are ordered by time."""
+    table = query.selected_columns[0].table
+    (id,) = table.primary_key
+    # Unlike a condition on the id, a subquery leaves the planner no index that covers older rows.
+    newest = select(table).order_by(id.desc()).limit(NEWEST_CHECKED).subquery()
+    replacements = {table: newest, **dict(zip(table.c, newest.c, strict=True))}
+    replace: Any = replacements.get
+    return cast("Select[Any]", replacement_traverse(query, {}, replace))
 
 
 def _format_subject(subject: object) -> str:
@@ -87,7 +104,7 @@ def _receipt_queries(conn: Connection) -> Iterator[_Query]:
     # work_mem.
     has_task = or_(
         *(
-            exists().where(
+            exists_by_index(
                 table.c.cause_id == receipts.c.receipt_id, table.c.kind.concat("") == "handler"
             )
             for table in (tasks, finished_tasks)
@@ -103,12 +120,12 @@ def _receipt_queries(conn: Connection) -> Iterator[_Query]:
             receipts.c.finished_at.is_(None),
         ),
     )
-    is_quarantined = exists().where(
+    is_quarantined = exists_by_index(
         quarantine.c.receipt_id == receipts.c.receipt_id,
         quarantine.c.decision == "open",
         quarantine.c.owner != "",
     )
-    has_incident = exists().where(
+    has_incident = exists_by_index(
         incidents.c.subject_id == uuid_text(conn, receipts.c.receipt_id),
         incidents.c.subject_kind == "receipt",
     )
@@ -130,17 +147,14 @@ def _effect_queries() -> Iterator[_Query]:
         .having(func.count() > 1),
     )
     attempt_count = (
-        select(func.count())
-        .where(attempts.c.task_id == effects.c.effect_id)
-        .correlate(effects)
-        .scalar_subquery()
+        select(func.count()).where(attempts.c.task_id == effects.c.effect_id).scalar_subquery()
     )
     yield (
         "E8",
         "the attempt counter differs from the number of stored attempts",
         select(effects.c.effect_id).where(effects.c.attempt_no != attempt_count),
     )
-    is_open = exists().where(
+    is_open = exists_by_index(
         attempts.c.task_id == effects.c.effect_id,
         attempts.c.attempt_no == effects.c.attempt_no,
         attempts.c.ended_at.is_(None),
@@ -170,7 +184,7 @@ def _effect_queries() -> Iterator[_Query]:
         "the effect is waiting, but has no row in the table of tasks",
         select(effects.c.effect_id).where(
             effects.c.state.in_(["pending", "retry", "accepted", "unknown"]),
-            ~exists().where(tasks.c.task_id == effects.c.effect_id),
+            ~exists_by_index(tasks.c.task_id == effects.c.effect_id),
         ),
     )
     yield (
@@ -182,13 +196,13 @@ def _effect_queries() -> Iterator[_Query]:
 
 def _is_completed_without_evidence() -> ColumnElement[bool]:
     def has_outcome(*outcomes: str) -> ColumnElement[bool]:
-        return exists().where(
+        return exists_by_index(
             attempts.c.task_id == effects.c.effect_id,
             or_(attempts.c.outcome.in_(outcomes), attempts.c.late_outcome.in_(outcomes)),
         )
 
     def has_finding(*results: str) -> ColumnElement[bool]:
-        return exists().where(
+        return exists_by_index(
             reconciliations.c.effect_id == effects.c.effect_id,
             reconciliations.c.result.in_(results),
         )
@@ -217,7 +231,7 @@ def _retention_queries() -> Iterator[_Query]:
             receipts.c.erased_level > 0,
             # Not finished_at alone: the hourly sweep sets it, and an erasure may come first.
             receipts.c.finished_at.is_(None),
-            exists().where(tasks.c.cause_id == receipts.c.receipt_id),
+            exists_by_index(tasks.c.cause_id == receipts.c.receipt_id),
         ),
     )
     yield (
@@ -244,7 +258,7 @@ def _operator_queries(conn: Connection) -> Iterator[_Query]:
         "the effect was resolved manually without an audit record",
         select(reconciliations.c.effect_id).where(
             reconciliations.c.method == "operator",
-            ~exists().where(audit_log.c.subject == subject, audit_log.c.action == "effect.decide"),
+            ~exists_by_index(audit_log.c.subject == subject, audit_log.c.action == "effect.decide"),
         ),
     )
 
@@ -271,7 +285,7 @@ def _check_fingerprints_and_keys(db: AppConnection) -> list[BrokenInvariant]:
         )
         .outerjoin(before, before.c.effect_id == effects.c.supersedes)
         .order_by(effects.c.effect_id.desc())
-        .limit(PAYLOADS_READ)
+        .limit(NEWEST_CHECKED)
     )
     violations = []
     can_compare = has_digest_key(db)

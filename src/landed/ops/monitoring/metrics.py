@@ -177,7 +177,7 @@ def _read_snapshot(db: AppConnection) -> _MetricsSnapshot:
         stats.queues(db),
         stats.totals(db),
         _read_unknown(db),
-        IncidentList(db).total(limit=stats.DEPTH_MAX),
+        IncidentList(db).total(),
         is_open(
             db.conn, kind=restore_detection.DATABASE_RESTORED, subject_id=restore_detection.SUBJECT
         ),

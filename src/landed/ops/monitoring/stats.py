@@ -18,7 +18,7 @@ from landed._internal.instrumentation import EventCallback
 from landed._internal.version import __version__
 from landed.db import tables
 from landed.db.connection import AppConnection, insert_into
-from landed.db.statements import Prepared, StatementParts, distinct_pairs
+from landed.db.statements import NUMBER, Prepared, StatementParts, as_bound, distinct_pairs
 from landed.db.tables import stats
 from landed.effects.loops.attempt_runner import EFFECT_OUTCOMES
 from landed.effects.registry import effects_of
@@ -167,7 +167,7 @@ def queues(db: AppConnection) -> list[QueueStats]:
     Read them in the background (``Database.in_background``). The planner overestimates the recursion, and
     would otherwise compile the query for seconds.
     """
-    rows: Sequence[Any] = _QUEUES.execute(db).all()
+    rows: Sequence[Any] = _QUEUES.execute(db, depth_max=DEPTH_MAX).all()
     return [
         QueueStats(queue, name, due, scheduled, max(0, waited_us or 0) / _US)
         for queue, name, due, scheduled, waited_us in rows
@@ -177,25 +177,24 @@ def queues(db: AppConnection) -> list[QueueStats]:
 def _build_queues(parts: StatementParts) -> Select[*tuple[Any, ...]]:
     names = distinct_pairs(tables.tasks, "queue", "function").subquery()
     entry = tables.tasks.c
-    # PostgreSQL uses a volatile clock as an index bound only if it is in a subquery.
-    now = select(parts.now).scalar_subquery()
+    now = as_bound(parts.now)
 
-    def select_earliest(limit: int, *conditions: ColumnElement[bool]) -> Select[Any]:
+    def select_earliest(limit: ColumnElement[int], *conditions: ColumnElement[bool]) -> Select[Any]:
         is_same = entry.queue == names.c.queue, entry.function == names.c.function
         ordered = select(entry.ready_at).where(*is_same, *conditions).order_by(entry.ready_at)
-        return ordered.limit(literal_column(str(limit))).correlate(names)
+        return ordered.limit(limit).correlate(names)
 
     def count(condition: ColumnElement[bool]) -> Any:
-        rows = select_earliest(DEPTH_MAX, condition).subquery()
+        rows = select_earliest(parts["depth_max"], condition).subquery()
         return select(func.count()).select_from(rows).scalar_subquery()
 
     is_due = entry.ready_at <= now
     is_waiting = (func.coalesce(entry.lease_until, 0) < now) & entry.run_lock.is_(None)
-    oldest = select_earliest(1, is_due, is_waiting).scalar_subquery()
+    oldest = select_earliest(literal_column("1"), is_due, is_waiting).scalar_subquery()
     return select(names, count(is_due), count(entry.ready_at > now), now - oldest)
 
 
-_QUEUES: Final = Prepared(_build_queues)
+_QUEUES: Final = Prepared(_build_queues, depth_max=NUMBER)
 
 
 # --- Workers

@@ -20,7 +20,6 @@ from sqlalchemy import (
     Select,
     and_,
     case,
-    exists,
     func,
     or_,
     select,
@@ -29,10 +28,10 @@ from sqlalchemy import (
 
 from landed.db import key_values, saved_clock
 from landed.db.connection import AppConnection, uuid_text
+from landed.db.statements import distinct_pairs, distinct_values, exists_by_index
 from landed.db.tables import (
     FAILING_TASKS,
     audit_log,
-    contracts,
     effects,
     incidents,
     receipts,
@@ -67,7 +66,7 @@ from landed.worker.store.tasks import TASK, all_tasks
 IDLE_US: Final = 60_000_000
 """How long work may be overdue without a worker's heartbeat, in microseconds."""
 _DAY_US: Final = 86_400_000_000
-_COUNTED_MAX: Final = 10_000
+COUNTED_MAX: Final = 10_000
 
 
 class DerivedIncident(NamedTuple):
@@ -105,8 +104,10 @@ def derived_incidents(conn: Connection, now_us: int) -> list[DerivedIncident]:
 
 
 def _paused_queues(conn: Connection) -> Iterator[DerivedIncident]:
-    reported = select(incidents.c.subject_id).where(IS_OPEN, incidents.c.subject_kind == "queue")
     if pauses := read_pauses(conn):
+        reported = select(incidents.c.subject_id).where(
+            IS_OPEN, incidents.c.subject_id.in_(pauses), incidents.c.subject_kind == "queue"
+        )
         for scope in sorted(pauses.keys() - set(conn.scalars(reported))):
             by, reason, at_us = pauses[scope]
             words = {"detail": f"Paused by {by}: {reason.rstrip('.')}"}
@@ -135,8 +136,13 @@ def _missing_worker(conn: Connection, now_us: int) -> Iterator[DerivedIncident]:
     last_heartbeat_us = int(key_values.read(conn, saved_clock.NEWEST) or 0)
     if last_heartbeat_us > now_us - IDLE_US:
         return
-    due = select(tasks.c.ready_at).where(tasks.c.ready_at < now_us - IDLE_US)
-    waiting = due.limit(_COUNTED_MAX).subquery()
+    names = conn.execute(distinct_pairs(tasks, "queue", "function")).all()
+    due = select(tasks.c.ready_at).where(
+        tasks.c.queue.in_({queue for queue, _ in names}),  # the index starts with these
+        tasks.c.function.in_({function for _, function in names}),
+        tasks.c.ready_at < now_us - IDLE_US,
+    )
+    waiting = due.limit(COUNTED_MAX).subquery()
     count, since = conn.execute(select(func.count(), func.min(waiting.c.ready_at))).one()
     if count:
         info = SubjectInfo("no_worker", "1 task", {"many": "tasks"})
@@ -153,16 +159,21 @@ _RETRYING: Final = text("state = 'retry'")
 """Literal conditions, because SQLite uses a partial index only if they match its definition."""
 
 
-def retrying(conn: Connection, now_us: int) -> list[dict[str, Any]]:
+def retrying(conn: Connection, now_us: int, limit: int | None) -> list[dict[str, Any]]:
     """Return the work that Landed is retrying or looking up, with one entry per function and activity.
 
     Each is a dict with the ``function``, the ``activity`` and the ``count``. The display name
     (``subject``), the latest ``error`` and the time of the next step (``next_at``) are the oldest item's.
+    With a ``limit``, only that many rows of each kind are examined. ``is_cut`` is true if it was reached.
     """
-    task_groups = _count_groups(conn, _failing_tasks(conn), tasks.c.created_at)
+    failing = select(*tasks.c["task_id", "kind", "function", "created_at"]).where(_FAILING)
+    # The newest, because older ones soon have an incident.
+    task_groups, is_cut = _count_groups(conn, failing.order_by(tasks.c.created_at.desc()), limit)
     effect_groups: dict[UUID, int] = {}
-    for query in _retrying_effects(conn):
-        effect_groups |= _count_groups(conn, query, effects.c.created_at)
+    for query in _retrying_effects(conn, limit):
+        groups, has_more = _count_groups(conn, query, limit)
+        effect_groups |= groups
+        is_cut |= has_more
     counts = task_groups | effect_groups
     if not counts:
         return []
@@ -199,6 +210,7 @@ def retrying(conn: Connection, now_us: int) -> list[dict[str, Any]]:
             "function": function,
             "activity": activity,
             "count": 0,
+            "is_cut": is_cut,
             "error": no_error if subject.error is None else subject.error["text"],
             "next_at": format_iso_time(next_us.get(id)),
         }
@@ -207,39 +219,41 @@ def retrying(conn: Connection, now_us: int) -> list[dict[str, Any]]:
 
 
 def _count_groups(
-    conn: Connection, query: Select[Any], created_at: ColumnElement[int]
-) -> dict[UUID, int]:
-    """Group a query's rows by all columns after the id. Return each group's size, by its oldest id."""
+    conn: Connection, query: Select[Any], limit: int | None
+) -> tuple[dict[UUID, int], bool]:
+    """Group a query's rows that have no incident by the columns between the id and the time of creation.
+
+    Return each group's size by its oldest id, and whether the query has reached ``limit``.
+    """
     # Otherwise SQLite walks an index of all rows, because it has the order of the groups.
-    rows = query.add_columns(created_at).cte().prefix_with("MATERIALIZED")
+    rows = query.limit(limit).cte().prefix_with("MATERIALIZED")
     id, *group, age = rows.c
-    ranked = select(
-        id.label("id"),
-        func.count().over(partition_by=group).label("size"),
-        func.row_number().over(partition_by=group, order_by=(age, id)).label("place"),
-    ).subquery()
-    oldest = select(ranked.c.id, ranked.c.size).where(ranked.c.place == 1)
-    return {row.id: row.size for row in conn.execute(oldest)}
-
-
-def _failing_tasks(conn: Connection) -> Select[Any]:
-    no_incident = _has_no_incident(conn, tasks.c.task_id)
-    return select(*tasks.c["task_id", "kind", "function"]).where(_FAILING, no_incident)
-
-
-def _retrying_effects(conn: Connection) -> Iterator[Select[Any]]:
-    # The state and the contract decide whether an effect is sent again.
-    query = select(*effects.c["effect_id", "function", "state", "contract_digest"]).where(
-        _has_no_incident(conn, effects.c.effect_id)
+    has_incident = exists_by_index(IS_OPEN, incidents.c.subject_id == uuid_text(conn, id))
+    ranked = (
+        select(
+            id.label("id"),
+            func.count().over(partition_by=group).label("size"),
+            func.row_number().over(partition_by=group, order_by=(age, id)).label("place"),
+        )
+        .where(~has_incident)
+        .subquery()
     )
-    yield query.where(_RETRYING)
-    for api in conn.execute(select(contracts.c.api).distinct()).scalars():
-        is_scheduled = tasks.c.queue == reconcile_queue(api), tasks.c.ready_at.is_not(None)
-        yield query.where(effects.c.effect_id.in_(select(tasks.c.task_id).where(*is_scheduled)))
+    examined = select(func.count()).select_from(rows).scalar_subquery().label("examined")
+    oldest = conn.execute(select(ranked, examined).where(ranked.c.place == 1)).all()
+    return {row.id: row.size for row in oldest}, any(row.examined == limit for row in oldest)
 
 
-def _has_no_incident(conn: Connection, id: ColumnElement[UUID]) -> ColumnElement[bool]:
-    return ~exists().where(IS_OPEN, incidents.c.subject_id == uuid_text(conn, id))
+def _retrying_effects(conn: Connection, limit: int | None) -> Iterator[Select[Any]]:
+    # The state and the contract decide whether an effect is sent again.
+    query = select(*effects.c["effect_id", "function", "state", "contract_digest", "created_at"])
+    yield query.where(_RETRYING).order_by(effects.c.created_at.desc())
+    for queue, function in conn.execute(distinct_pairs(tasks, "queue", "function")).all():
+        if queue.startswith(reconcile_queue("")):
+            scheduled = select(tasks.c.task_id).where(
+                tasks.c.queue == queue, tasks.c.function == function, tasks.c.ready_at.is_not(None)
+            )
+            earliest = scheduled.order_by(tasks.c.ready_at).limit(limit)
+            yield query.where(effects.c.effect_id.in_(earliest))
 
 
 # --- The incident list
@@ -248,6 +262,7 @@ Json = dict[str, Any]
 _FAILED_AGAIN: Final = {"text": "It failed again.", "tone": "bad"}
 ITEMS_SHOWN: Final = 10
 _FIRST_SHOWN: Final = 3
+_NAMED_MAX: Final = 1_000
 _SCAN_MAX: Final = 200
 _TIME_DIGITS_MAX: Final = 18
 _RETRIES_ITSELF: Final = incidents.c.kind.in_(SELF_RETRYING)
@@ -378,10 +393,19 @@ def format_incident(
 class IncidentList:
     """A reader that lists and searches unresolved incidents within one database transaction.
 
-    It also lists the incidents from ``external``, a source outside the database.
+    It also lists the incidents from ``external``, a source outside the database. Unless ``is_exact`` is
+    true, it stops counting incidents and retried work at 10,000, and names at most 1,000 subjects.
     """
 
-    def __init__(self, db: AppConnection, external: ExternalIncidents | None = None) -> None:
+    def __init__(
+        self,
+        db: AppConnection,
+        external: ExternalIncidents | None = None,
+        *,
+        is_exact: bool = False,
+    ) -> None:
+        self._counted_max = None if is_exact else COUNTED_MAX
+        self._named_max = None if is_exact else _NAMED_MAX
         self.db = db
         self._external = external
         self.now_us = db.now_us()
@@ -402,9 +426,10 @@ class IncidentList:
             "app": app_name,
             "actor": actor,
             "total": self.total(),
+            "count_max": self._counted_max,
             "incidents": entries,
             "next": next_cursor,
-            "retrying": retrying(self.db.conn, self.now_us),
+            "retrying": retrying(self.db.conn, self.now_us, self._counted_max),
             "ended": self.recent_decisions(),
             "quiet": self._recent_events(),
         }
@@ -416,26 +441,21 @@ class IncidentList:
         # With one bound and no statistics, PostgreSQL expects a third of the rows and scans the table.
         is_recent = receipts.c.receipt_id.between(since, UUID(int=2**128 - 1))
         today = select(receipts.c.receipt_id).where(is_recent)
-        count_query = select(func.count()).select_from(today.limit(_COUNTED_MAX).subquery())
+        count_query = select(func.count()).select_from(today.limit(COUNTED_MAX).subquery())
         count = self.db.conn.execute(count_query).scalar_one()
-        more = "more than " if count == _COUNTED_MAX else ""
+        more = "more than " if count == COUNTED_MAX else ""
         newest = select(receipts.c.received_at).order_by(receipts.c.receipt_id.desc()).limit(1)
         return {
             "today": f"{more}{count:,} event{'' if count == 1 else 's'}",
             "last_at": format_iso_time(self.db.conn.execute(newest).scalar()),
         }
 
-    def total(self, *, limit: int | None = None) -> int:
-        """Return the number of open incidents. Counting the stored ones stops at ``limit``.
-
-        Each takes one index lookup, however many failed tasks it groups.
-        """
-        first = select(incidents.c.cause).where(IS_OPEN).order_by(incidents.c.cause).limit(1)
-        causes = select(first.scalar_subquery().label("cause")).cte("causes", recursive=True)
-        following = first.where(incidents.c.cause > causes.c.cause).scalar_subquery()
-        causes = causes.union_all(select(following).where(causes.c.cause.is_not(None)))
-        count = func.count(select(causes).limit(limit).subquery().c.cause)
-        return self.db.conn.execute(select(count)).scalar_one() + len(self._derived)
+    def total(self) -> int:
+        """Return the number of open incidents. Each takes one index lookup, however many rows it groups."""
+        causes = distinct_values(incidents.c.cause, IS_OPEN).limit(self._counted_max).subquery()
+        return self.db.conn.execute(select(func.count(causes.c.name))).scalar_one() + len(
+            self._derived
+        )
 
     def page(self, after: str = "", *, limit: int = PAGE_SIZE) -> tuple[list[Json], str | None]:
         """Return a page of incidents, and the next page's cursor or ``None``.
@@ -448,6 +468,8 @@ class IncidentList:
             start = position and IncidentCursor(position.since - shift_us, position.id)
             groups = self._groups(start, limit + 1, is_part)
             entries += [(row.since + shift_us, row.cause, row) for row in groups]
+            if len(entries) > limit:  # a search for the second part would read all of the first
+                break
         entries += [
             (derived.since, derived.id, derived)
             for derived in self._derived
@@ -630,6 +652,16 @@ class IncidentList:
         self, after: IncidentCursor | None, limit: int, is_part: ColumnElement[bool]
     ) -> Sequence[Row[Any]]:
         """Return a page of open incidents, oldest first, with one row for each distinct cause."""
+        # A few causes may have many rows. Those are then only counted, which needs only an index.
+        causes = distinct_values(incidents.c.cause, IS_OPEN).limit(_SCAN_MAX).subquery()
+        members = select(is_part).where(IS_OPEN, incidents.c.cause == causes.c.name)
+        is_listed = members.order_by(incidents.c.opened_at).limit(1).scalar_subquery()
+        parts = self.db.conn.execute(select(causes.c.name, is_listed)).all()
+        if len(parts) < _SCAN_MAX:
+            listed = [cause for cause, is_in_part in parts if is_in_part]
+            return (
+                self._count_by_cause(after, limit, incidents.c.cause.in_(listed)) if listed else ()
+            )
         oldest = select(incidents.c.cause).where(IS_OPEN, is_part).order_by(incidents.c.opened_at)
         if after is not None:
             oldest = oldest.where(incidents.c.opened_at >= after.since)
@@ -703,8 +735,7 @@ class IncidentList:
             )
             formatted["retries_itself"] = sample["kind"] in SELF_RETRYING
             if names := first_names.get(row.cause):
-                more = f" and {size - len(names):,} more" if size > len(names) else ""
-                formatted["details"] = [["Affected", ", ".join(names) + more]]
+                formatted["details"] = _format_affected(names, size)
             decision = decisions.get(row.cause)
             if decision is not None and decision.at < row.since:
                 decision = None  # it resolved an earlier incident with this cause
@@ -751,21 +782,22 @@ class IncidentList:
             labels.setdefault(row["cause"], []).append(subjects.describe(row).label)
         return labels
 
-    def _all_subjects(self, cause: str) -> list[str]:
-        """Return the names of all events, effects or jobs that an incident affects, oldest first."""
+    def _name_subjects(self, cause: str) -> list[str]:
+        """Return the names of the events, effects or jobs that an incident affects, oldest first."""
         names: list[str] = []
-        for rows in self.db.conn.execute(_select_members(cause)).mappings().partitions(_SCAN_MAX):
+        members = self.db.conn.execute(_select_members(cause).limit(self._named_max))
+        for rows in members.mappings().partitions(_SCAN_MAX):
             subjects = Subjects(self.db.conn, rows)
             names += [subjects.describe(row).label for row in rows]
         return names
 
     def _with_details(self, entry: Json) -> Json:
-        """Return an incident's JSON with the names of all affected items added.
+        """Return an incident's JSON with the names of the affected items added.
 
         If it affects only one item, that item's history is added instead.
         """
-        if entry["count"] > 1 and (names := self._all_subjects(entry["id"])):
-            return {**entry, "details": [["Affected", ", ".join(names)]]}
+        if entry["count"] > 1 and (names := self._name_subjects(entry["id"])):
+            return {**entry, "details": _format_affected(names, entry["count"])}
         return {**entry, "timeline": self.items(entry["id"])["timeline"]}
 
     def _format_derived(self, derived: DerivedIncident) -> Json:
@@ -787,6 +819,11 @@ class IncidentList:
         subjects = [f"{VERB}{id}" for id in ids]
         query = select(audit_log).where(audit_log.c.subject.in_(subjects))
         return self.db.conn.execute(query.order_by(audit_log.c.at.desc())).mappings().all()
+
+
+def _format_affected(names: Sequence[str], size: int) -> list[list[str]]:
+    more = f" and {size - len(names):,} more" if size > len(names) else ""
+    return [["Affected", ", ".join(names) + more]]
 
 
 def _progress(last: Decision | None, *, running: int, decided: int, size: int) -> Json:

@@ -11,14 +11,17 @@ import logging
 import re
 from collections import defaultdict
 from collections.abc import Collection, Sequence
-from typing import Any, Final
+from functools import partial
+from typing import Any, Final, NamedTuple
+from weakref import WeakKeyDictionary
 
-from sqlalchemy import ColumnElement, Connection, Row, except_, exists, func, select
+from sqlalchemy import ColumnElement, Connection, Engine, Row, func, select
 
 from landed._internal.errors import StorageError
 from landed.db import key_values, migrations, saved_clock
 from landed.db.connection import AppConnection, is_postgres
 from landed.db.database import Database
+from landed.db.statements import as_bound, exists_by_index, select_page, sql_literals
 from landed.db.tables import incidents
 from landed.idempotency.records import is_unresolved
 from landed.idempotency.tables import TABLES, keys
@@ -36,9 +39,9 @@ _NAME: Final = re.compile(rf"(?:{REQUEST}/(?=.{{12}}$)|(?:{REQUEST}/)?(?=.{{64}}
 _COLUMNS: Final = [column for column in keys.columns if column is not keys.c.outcome]
 _ALERT_AGAIN_US: Final = 3_600_000_000
 _BATCH: Final = 200
-_BATCHES_MAX: Final = 10
+_COMPARED_MAX: Final = 2_000
 """The rest is left to the next sweep, so that a page still loads after a flood of errors."""
-_IS_REPORTED: Final = IS_OPEN & (incidents.c.kind == KIND)
+_IS_REPORTED: Final = IS_OPEN & (incidents.c.kind == sql_literals(KIND)[0])
 _OUT_OF_DATE: Final = "The incidents of requests with an unknown outcome may be out of date: %s"
 _LOG: Final = logging.getLogger("landed")
 
@@ -50,9 +53,9 @@ def name_of(id: str) -> str:
 
 def find_incidents(conn: Connection, text: str) -> Sequence[Row[Any]]:
     """Return the open incident rows of the request that has this name or this full id."""
-    if (match := _NAME.fullmatch(text.strip())) is None:
+    if not (ids := [row.key_digest.hex() for row in find_keys(conn, text)]):
         return ()
-    is_named = incidents.c.subject_id.startswith(match[1])
+    is_named = incidents.c.subject_id.in_(ids)
     return conn.execute(select(incidents).where(_IS_REPORTED, is_named)).all()
 
 
@@ -74,10 +77,8 @@ def load(
     query = select(*_COLUMNS).where(is_unresolved(conn)).order_by(keys.c.key_digest)
     if is_locking:
         query = query.with_for_update()
-    digests = sorted(map(bytes.fromhex, ids))
     rows = {}
-    for start in range(0, len(digests), _BATCH):
-        page = digests[start : start + _BATCH]
+    for page in _pages(sorted(map(bytes.fromhex, ids))):
         for row in conn.execute(query.where(keys.c.key_digest.in_(page))):
             rows[row.key_digest.hex()] = row
     return rows
@@ -89,43 +90,89 @@ def count(conn: Connection) -> int:
     return conn.execute(query).scalar_one() if migrations.read_version(conn, TABLES) else 0
 
 
+class _Position(NamedTuple):
+    """The last key and the last incident that a sweep has compared. ``None`` is the start."""
+
+    key: Sequence[Any] | None = None
+    incident: Sequence[Any] | None = None
+
+
+_POSITIONS: Final[WeakKeyDictionary[Engine, _Position]] = WeakKeyDictionary()
+"""Where this process continues. A lost update only repeats a comparison."""
+
+
 async def sweep(database: Database) -> int:
     """Open and close the incidents of unresolved keys, and return how many changed.
 
+    It compares the newest keys, and continues through the others where this process's last sweep ended.
     It writes only if there is a change. A failure is logged, so that a standby or a role that only reads
     can still list the other incidents.
     """
     changed = 0
     try:
-        while changed < _BATCH * _BATCHES_MAX and any(await database.read(_find_changes)):
-            changed += max(1, await database.transact(_apply_changes))
+        find = partial(_find_changed, position=_POSITIONS.get(database.engine, _Position()))
+        ids, position = await database.read(find)
+        for page in _pages(ids):
+            changed += await database.transact(partial(_apply_changes, ids=page))
+        _POSITIONS[database.engine] = position
     except StorageError as e:
         _LOG.warning(_OUT_OF_DATE, e)
     return changed
 
 
-def sweep_sync(database: Database) -> None:
-    """Open and close incidents like ``sweep``, and block."""
-    changed = 0
+def sweep_sync(database: Database, name: str = "") -> bool:
+    """Open and close incidents like ``sweep``, and block. The request ``name`` is always compared.
+
+    Return ``False`` if the next sweep continues with further keys.
+    """
     try:
-        while changed < _BATCH * _BATCHES_MAX and any(database.read_sync(_find_changes)):
-            changed += max(1, database.transact_sync(_apply_changes))
+        position = _POSITIONS.get(database.engine, _Position())
+        find = partial(_find_changed, position=position, name=name)
+        ids, position = database.in_background().read_sync(find)
+        for page in _pages(ids):
+            database.transact_sync(partial(_apply_changes, ids=page))
+        _POSITIONS[database.engine] = position
     except StorageError as e:
         _LOG.warning(_OUT_OF_DATE, e)
+        return True
+    return position.key is None
 
 
-def _find_changes(db: AppConnection) -> tuple[Sequence[str], Sequence[str]]:
-    """Return the ids of some keys that lack an incident, and of some that no longer need theirs."""
+def _pages(values: Sequence[Any]) -> list[Sequence[Any]]:
+    return [values[start : start + _BATCH] for start in range(0, len(values), _BATCH)]
+
+
+def _find_changed(
+    db: AppConnection, position: _Position, name: str = ""
+) -> tuple[list[str], _Position]:
+    """Return the ids of some requests whose key and incident disagree, and the next position."""
     conn = db.conn
     if not migrations.read_version(conn, TABLES):
-        return (), ()
-    # With the cause, so that a slow request moves to the group of the error in which it ends.
-    unresolved = select(_id_of_key(conn), keys.c.cause).where(is_unresolved(conn))
-    reported = select(incidents.c.subject_id, incidents.c.cause).where(_IS_REPORTED)
-    return (
-        conn.scalars(except_(unresolved, reported).limit(_BATCH)).all(),
-        conn.scalars(except_(reported, unresolved).limit(_BATCH)).all(),
+        return [], _Position()
+    unresolved = select(*keys.c["unknown_at", "key_digest"]).where(is_unresolved(conn))
+    reported = select(incidents.c.subject_id).where(_IS_REPORTED)
+    pages = (
+        conn.execute(select_page(unresolved, position.key, _COMPARED_MAX, key_length=2)).all(),
+        conn.execute(select_page(reported, position.incident, _COMPARED_MAX)).all(),
     )
+    following = _Position(*(rows[-1] if len(rows) == _COMPARED_MAX else None for rows in pages))
+    key_rows = [*pages[0], *find_keys(conn, name)]
+    if following.key is not None:
+        key_rows += conn.execute(unresolved.order_by(keys.c.unknown_at.desc()).limit(_BATCH))
+    ids = [row.key_digest.hex() for row in key_rows] + [row.subject_id for row in pages[1]]
+    return [
+        id for page in _pages(list(dict.fromkeys(ids))) for id in _compare(conn, page)
+    ], following
+
+
+def _compare(conn: Connection, ids: Sequence[str]) -> dict[str, bool]:
+    """Return the requests whose key and incident disagree, each with whether it has an incident."""
+    # With the cause, so that a slow request moves to the group of the error in which it ends.
+    query = select(*incidents.c["subject_id", "cause"])
+    rows = conn.execute(query.where(_IS_REPORTED, incidents.c.subject_id.in_(ids)))
+    reported = {row.subject_id: row.cause for row in rows}
+    unresolved = {id: row.cause for id, row in load(conn, ids).items()}
+    return {id: id in reported for id in ids if reported.get(id) != unresolved.get(id)}
 
 
 def _id_of_key(conn: Connection) -> ColumnElement[str]:
@@ -134,13 +181,14 @@ def _id_of_key(conn: Connection) -> ColumnElement[str]:
     return func.lower(func.hex(keys.c.key_digest))
 
 
-def _apply_changes(db: AppConnection) -> int:
-    new, ended = _find_changes(db)
+def _apply_changes(db: AppConnection, ids: Sequence[str]) -> int:
+    changed = _compare(db.conn, ids)
+    ended = [id for id, is_reported in changed.items() if is_reported]
     failures = _find_reported_failures(db)
     close_subjects(db, ended, only=KIND, note="the request has ended")
     # Only a worker sends alerts. Without one, an alert would wait, and be reported as overdue work.
     has_worker = key_values.read(db.conn, saved_clock.NEWEST) is not None
-    for id, row in sorted(load(db.conn, new).items(), key=lambda item: item[1].recorded_at):
+    for id, row in sorted(load(db.conn, changed).items(), key=lambda item: item[1].recorded_at):
         # One outage raises several kinds of error, which should alert once together.
         has_other_group = bool(failures[row.route] - {row.cause})
         incident = NewIncident(
@@ -155,7 +203,7 @@ def _apply_changes(db: AppConnection) -> int:
         open_incident(db, incident)
         if row.token is None:
             failures[row.route].add(row.cause)
-    return len(new) + len(ended)
+    return len(changed)
 
 
 def _find_reported_failures(db: AppConnection) -> defaultdict[str, set[str]]:
@@ -163,10 +211,12 @@ def _find_reported_failures(db: AppConnection) -> defaultdict[str, set[str]]:
 
     A request that may still be running does not count, because its incident can close by itself.
     """
-    is_reported = exists().where(_IS_REPORTED, incidents.c.subject_id == _id_of_key(db.conn))
-    has_failed = keys.c.token.is_(None) & (keys.c.unknown_at > db.now - _ALERT_AGAIN_US)
-    query = select(*keys.c["route", "cause"]).where(is_unresolved(db.conn), has_failed, is_reported)
+    is_reported = exists_by_index(_IS_REPORTED, incidents.c.subject_id == _id_of_key(db.conn))
+    is_recent = keys.c.unknown_at > as_bound(db.now) - _ALERT_AGAIN_US
+    query = select(keys.c.route, keys.c.cause, keys.c.token.is_(None) & is_reported)
+    query = query.where(is_unresolved(db.conn), is_recent).order_by(keys.c.unknown_at.desc())
     failures = defaultdict(set)
-    for route, cause in db.conn.execute(query.distinct()):
-        failures[route].add(cause)
+    for route, cause, has_failed in db.conn.execute(query.limit(_COMPARED_MAX)):
+        if has_failed:
+            failures[route].add(cause)
     return failures
