@@ -1,0 +1,71 @@
+"""An operation costs what its own work costs, whatever else is stored. See docs/development/cost.md."""
+
+import ast
+import inspect
+import re
+from fnmatch import fnmatch
+
+import pytest
+
+from landed.cli.app import app
+from landed.dashboard import Dashboard
+from tests.cli.commands import commands
+from tests.system.cost.exceptions import find_exception
+from tests.system.cost.loads import LOADS
+from tests.system.cost.measurement import compare
+from tests.system.cost.operations import COMMANDS, NOT_MEASURED, ROUTES
+
+FREQUENT = re.compile(
+    "claim .*|round .*|job|webhook|effect|request .*|expiry .*|GET (metrics|api/activity)"
+)
+
+
+def check_costs(request, database, load, is_selected):
+    cluster = request.getfixturevalue("postgres_cluster") if database == "postgres" else None
+    cells = compare(cluster, load, is_selected)
+    assert sum(cell.large.rows for cell in cells) > 0, "the meter has counted nothing"
+    if problems := [cell.explain() for cell in cells if cell.problem]:
+        pytest.fail("\n".join(problems), pytrace=False)
+    return cells
+
+
+@pytest.mark.parametrize(("database", "load"), [("sqlite", "due"), ("postgres", "one-key")])
+def test_frequent_operations_do_not_read_a_backlog(request, database, load):
+    check_costs(request, database, load, FREQUENT.fullmatch)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("load", LOADS)
+@pytest.mark.parametrize("database", ["sqlite", "postgres"])
+def test_twenty_times_the_load_at_most_doubles_the_cost(request, database, load):
+    cells = check_costs(request, database, load, lambda _: True)
+    if database == "postgres":  # SQLite counts all rows of a table in one step
+        excepted = [cell for cell in cells if find_exception(cell.operation, load)]
+        assert [cell.format() for cell in excepted if not cell.has_grown] == [], (
+            "obsolete exceptions"
+        )
+
+
+def test_every_command_is_measured():
+    lines = [f"landed {line} " for line in COMMANDS]
+    names = [" ".join(["landed", *path]) for path, _ in commands(app)]
+    missing = {name for name in names if not any(line.startswith(f"{name} ") for line in lines)}
+    assert missing == {name for name in NOT_MEASURED if name.startswith("landed ")}
+
+
+def list_routes():
+    """Yield each route in the dashboard's ``match`` statements, with ``{*}`` for a parameter."""
+    for method in ast.parse(inspect.getsource(Dashboard)).body[0].body:
+        for node in ast.walk(method):
+            if isinstance(node, ast.MatchSequence):
+                parts = (
+                    part.value.value if isinstance(part, ast.MatchValue) else "{*}"
+                    for part in node.patterns
+                )
+                yield f"{method.name.strip('_').upper()} {'/'.join(parts)}"
+
+
+def test_every_dashboard_route_is_measured():
+    paths = [route.partition("?")[0] for route in ROUTES]
+    missing = {route for route in list_routes() if not any(fnmatch(path, route) for path in paths)}
+    assert missing == {name for name in NOT_MEASURED if not name.startswith("landed ")}
