@@ -52,7 +52,7 @@ def _doctor(
     """Check the invariants and settings of a database.
 
     Changes nothing. Exits with 1 if a check fails or an incident is open (see `landed incidents
-    list`). Without --history, the invariants are checked for the newest 1,000 events and effects. With
+    list`). Without --history, the invariants are checked for the newest 100 events and effects. With
     encryption keys, it always reads every payload, to count exactly how many need each key.
 
     With --app, it also reports whether deploying that code would repeat or strand work, or hide the events of

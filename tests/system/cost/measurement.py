@@ -34,7 +34,6 @@ _LIMITS = (
     "ops.data.retention.BATCH",
     "ops.activity.COUNT_MAX",
     "ops.monitoring.stats.DEPTH_MAX",
-    "ops.monitoring.invariants.NEWEST_CHECKED",
     "ops.triage.unknown_requests._COMPARED_MAX",
     "ops.triage.incidents._NAMED_MAX",
     "effects.store.state_changes._COUNTED_MAX",

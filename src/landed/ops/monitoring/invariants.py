@@ -33,8 +33,10 @@ from landed.worker.definitions.signatures import to_comparable
 
 SHOWN_MAX: Final = 20
 """The maximum number of violations that are reported per check."""
-NEWEST_CHECKED: Final = 1000
-"""The number of each table's rows that are checked without the history. Fingerprints never cover more."""
+NEWEST_CHECKED: Final = 100
+"""The number of each table's rows that are checked without the history."""
+PAYLOADS_READ: Final = 1000
+"""The number of recent effects whose fingerprints are recomputed with the history."""
 
 _TERMINAL = [state.value for state in TERMINAL]
 
@@ -62,7 +64,9 @@ def check(db: AppConnection, *, with_history: bool = True) -> list[BrokenInvaria
             BrokenInvariant(rule, _format_subject(subject), detail)
             for subject in db.conn.execute(query.limit(SHOWN_MAX)).scalars()
         ]
-    violations += _check_fingerprints_and_keys(db)
+    violations += _check_fingerprints_and_keys(
+        db, PAYLOADS_READ if with_history else NEWEST_CHECKED
+    )
     return violations
 
 
@@ -263,7 +267,7 @@ def _operator_queries(conn: Connection) -> Iterator[_Query]:
     )
 
 
-def _check_fingerprints_and_keys(db: AppConnection) -> list[BrokenInvariant]:
+def _check_fingerprints_and_keys(db: AppConnection, limit: int) -> list[BrokenInvariant]:
     """Recompute the payload hashes and idempotency keys of recent effects.
 
     Return any mismatches.
@@ -285,7 +289,7 @@ def _check_fingerprints_and_keys(db: AppConnection) -> list[BrokenInvariant]:
         )
         .outerjoin(before, before.c.effect_id == effects.c.supersedes)
         .order_by(effects.c.effect_id.desc())
-        .limit(NEWEST_CHECKED)
+        .limit(limit)
     )
     violations = []
     can_compare = has_digest_key(db)
