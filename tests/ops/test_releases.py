@@ -172,3 +172,16 @@ async def test_an_enqueued_effect_is_not_resent_if_the_new_release_no_longer_dec
         new.responses = lose_first
         await settle(new.landed)
         assert len(new.requested) == (1 if is_withdrawn else 2)
+
+
+async def test_rounds_continue_through_the_waiting_effects_of_a_missing_api(app_db, monkeypatch):
+    monkeypatch.setattr("landed.ops.housekeeping.BATCH", 2)
+    monkeypatch.setattr("landed.ops.housekeeping.Housekeeper._is_due", lambda *_: True)
+    async with SampleApp(app_db) as old:
+        async with Release(app_db) as new:
+            for order in range(5):
+                with new.sessions.begin() as db:
+                    new.effect.later(db, order)
+        app_db.make_due()
+        await old.work()
+        assert [incident["count"] for incident in await old.incidents()] == [5]

@@ -11,13 +11,14 @@ from functools import partial
 from typing import Final
 from uuid import UUID
 
-from sqlalchemy import ColumnElement, exists
+from sqlalchemy import ColumnElement, literal_column, select
 
 from landed._internal.durations import to_seconds
 from landed._internal.errors import StorageError
 from landed.db import saved_clock
 from landed.db.connection import AppConnection
 from landed.db.statements import StatementParts
+from landed.db.tables import effects
 from landed.effects.effect import find_effect
 from landed.effects.loops.backoff import delays_of
 from landed.effects.loops.executor import mismatch_of
@@ -70,7 +71,10 @@ class Housekeeper(ConditionalLoop):
 
     def condition(self, parts: StatementParts) -> ColumnElement[bool]:
         """Return a SQL condition that is true if an effect is past its deadline."""
-        return exists().where(state_changes.is_expired(parts.now))
+        # For EXISTS, PostgreSQL expects an early match, and scans the table if many have a deadline.
+        earliest = select(effects.c.not_after).where(state_changes.is_expired(parts.now))
+        earliest = earliest.order_by(effects.c.not_after).limit(literal_column("1"))
+        return earliest.scalar_subquery().is_not(None)
 
     async def run_once(self) -> int:
         """Run the database maintenance tasks that are due, and return how many rows changed."""
