@@ -14,7 +14,7 @@ from importlib import import_module
 from types import ModuleType
 from typing import Any, Final, Literal
 
-from sqlalchemy import Connection, text
+from sqlalchemy import text
 
 from landed._internal.packages import is_older_than
 from landed.db import migrations, scripts, tables, upgrades
@@ -31,17 +31,20 @@ _LANDED_TABLES: Final = frozenset(
 
 
 def upgrade(
-    version: int, *, role: str | None = None, tables: Literal["application", "log"] = "application"
+    version: int,
+    *,
+    role: str | None = None,
+    tables: Literal["application", "log"] = "application",
+    may_commit: bool = False,
 ) -> None:
     """Bring Landed's tables from the previous version to ``version``. Call it in a revision's ``upgrade``.
 
     The SQL of a version never changes, so an old revision keeps its meaning after you upgrade Landed.
     It needs no connection, so ``alembic upgrade --sql`` works too.
 
-    It never commits Alembic's transaction. On PostgreSQL, a later version is applied on separate
-    connections if that transaction has changed and locked nothing so far. Otherwise it is applied in the
-    transaction, and fails if a table is so large that this would block the application. A later version
-    that ``landed migrate`` has already applied is skipped.
+    On PostgreSQL, a later version is applied on separate connections, beside traffic. That is possible only
+    if Alembic's transaction has changed and locked nothing so far. A version that ``landed migrate`` has
+    already applied is skipped.
 
     Args:
         version: The schema version, as a literal. Version 1 creates the tables. Each later version needs
@@ -49,29 +52,48 @@ def upgrade(
         role: The PostgreSQL role of your application, which is granted the privileges that it needs.
             Omit it if the application connects as the owner, and on SQLite.
         tables: ``"log"`` for the tables of the event log on PostgreSQL, which store aggregates.
+        may_commit: Allows committing Alembic's transaction first, if a later version needs that. Otherwise
+            the upgrade joins the transaction, and blocks enqueuing until it ends. It then fails if a table
+            is large, or if running work waits for the transaction.
 
     Raises:
         ConfigurationError: This release has no such version, or an argument does not apply to the database.
     """
     from alembic import op  # noqa: PLC0415  # an optional dependency
 
-    dialect = op.get_context().dialect.name
-    statements = scripts.read_changes(dialect, tables, version)
+    context = op.get_context()
+    dialect = context.dialect.name
+    changes = scripts.read_changes(dialect, tables, version)
     grants = [] if role is None else scripts.read_grants(dialect, tables, version, role)
-    if version > 1 and tables == "application" and not op.get_context().as_sql:
-        _upgrade_online(op.get_bind(), version)
-        statements = []
-    for statement in (*statements, *grants):
-        op.execute(text(statement.replace(":", "\\:")))  # a colon would start a parameter
+    is_upgrade = version > 1 and tables == "application"
+    if is_upgrade and not context.as_sql:
+        _upgrade_online(context, version, may_commit=may_commit)
+    elif is_upgrade and may_commit:
+        with context.autocommit_block():
+            _execute(context, scripts.read_upgrade(dialect, tables, version))
+    else:
+        _execute(context, changes)
+    _execute(context, grants)
 
 
-def _upgrade_online(conn: Connection, version: int) -> None:
+def _execute(context: Any, statements: list[str]) -> None:
+    for statement in statements:
+        context.execute(text(statement.replace(":", "\\:")))  # a colon would start a parameter
+
+
+def _upgrade_online(context: Any, version: int, *, may_commit: bool) -> None:
+    conn = context.connection
     before = migrations.read_usable_schema(conn, migrations.CORE).version
     if conn.dialect.name == "postgresql" and before == version - 1:
         role = conn.scalar(text("SELECT current_user"))
         # Alembic's transaction would keep the queue locked until its last revision has ended.
         if upgrades.can_upgrade_beside(conn):
             upgrades.upgrade(conn.engine, version, role=role)
+            return
+        if may_commit and not upgrades.has_locked_queue(conn):
+            with context.autocommit_block():
+                upgrades.upgrade(conn.engine, version, role=role)
+            return
     migrations.migrate_within(conn, migrations.CORE, version)
 
 

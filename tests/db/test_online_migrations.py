@@ -5,12 +5,13 @@ from __future__ import annotations
 import asyncio
 import sys
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, nullcontext
 
 import psycopg
 import pytest
 from alembic.migration import MigrationContext
 from alembic.operations import Operations
-from sqlalchemy import NullPool, create_engine, make_url
+from sqlalchemy import NullPool, create_engine, event, make_url
 from sqlalchemy.exc import DBAPIError
 from sqlalchemy.ext.asyncio import async_sessionmaker, create_async_engine
 
@@ -54,10 +55,13 @@ def connect(url):
     return psycopg.connect(url.replace("+psycopg", ""))
 
 
-def revise(conn):
-    with Operations.context(MigrationContext.configure(conn)):
+def revise(conn, *earlier_changes, **options):
+    context = MigrationContext.configure(conn)
+    with Operations.context(context), context.begin_transaction():
+        for change in earlier_changes:
+            context.execute(change)
         for version in range(2, scripts.VERSION + 1):
-            upgrade(version)
+            upgrade(version, **options)
 
 
 def by_command(url):
@@ -154,7 +158,6 @@ def test_a_blocked_migration_names_the_process_and_can_be_repeated(
     databases, task_count, statement, message, capsys, monkeypatch
 ):
     url = create_version_1(databases, task_count)
-    before = databases.catalog(url)
     with connect(url) as blocker, monkeypatch.context() as patch:
         patch.setenv("PGOPTIONS", "-c landed.migration_timeout=300ms")
         blocker.execute(statement)
@@ -162,8 +165,25 @@ def test_a_blocked_migration_names_the_process_and_can_be_repeated(
         error = capsys.readouterr().err
         assert message in error
         assert str(blocker.info.backend_pid) in error
-    assert databases.catalog(url) == before
+    assert query(url, CLAIM) == [(1,)]
     by_command(url)
+
+
+@on_postgres
+def test_a_migration_gets_its_lock_although_running_tasks_always_overlap(databases):
+    url = create_version_1(databases, SMALL)
+    with ThreadPoolExecutor() as pool, ExitStack() as stack:
+        running, following = (stack.enter_context(connect(url)) for _ in range(2))
+        running.execute("SELECT FROM landed.landed_tasks")
+        migration = pool.submit(by_command, url)
+        while query(url, CLAIM):  # each task ends only after the next one has started
+            assert not migration.done()
+            following.execute("SELECT FROM landed.landed_tasks")
+            running.rollback()
+            running, following = following, running
+        running.rollback()
+        migration.result()
+    assert query(url, CLAIM) == [(1,)]
 
 
 @on_postgres
@@ -199,7 +219,9 @@ def test_alembic_does_not_keep_the_queue_locked_for_later_revisions(databases):
 
 @on_postgres
 @pytest.mark.parametrize("task_count", [SMALL, LARGE])
-def test_an_upgrade_never_commits_the_earlier_changes_of_alembic(databases, task_count):
+def test_an_upgrade_does_not_commit_the_earlier_changes_of_alembic_by_default(
+    databases, task_count
+):
     url = create_version_1(databases, task_count)
     with create_engine(url, poolclass=NullPool).connect() as conn:
         conn.exec_driver_sql("CREATE TABLE orders ()")
@@ -213,3 +235,30 @@ def test_an_upgrade_never_commits_the_earlier_changes_of_alembic(databases, task
         newest = conn.exec_driver_sql("SELECT max(version) FROM landed.landed_migrations").scalar()
     assert newest == scripts.VERSION
     assert query(url, "SELECT to_regclass('orders')") == [(None,)]
+
+
+@on_postgres
+@pytest.mark.parametrize("may_commit", [False, True])
+def test_alembic_does_not_wait_for_a_job_that_waits_for_an_earlier_revision(databases, may_commit):
+    url = create_version_1(databases, SMALL)
+    databases.execute(url, "CREATE TABLE orders ()")
+    engine = create_engine(url, poolclass=NullPool)
+    with connect(url) as job, ThreadPoolExecutor() as pool, engine.connect() as conn:
+
+        @event.listens_for(conn, "after_execute", once=True)
+        def finish_job(*_):
+            pool.submit(job.execute, "SELECT FROM orders; COMMIT")
+
+        job.execute("SELECT FROM landed.landed_tasks")
+        with nullcontext() if may_commit else pytest.raises(DBAPIError, match="running work needs"):
+            revise(conn, "ALTER TABLE orders ADD note text", may_commit=may_commit)
+    assert run(["migrate", "--database", url, "--check"]) == (0 if may_commit else 1)
+
+
+@on_postgres
+def test_alembic_upgrades_with_the_role_that_its_environment_has_chosen(databases):
+    url, login = create_version_1(databases, LARGE), databases.role()
+    databases.execute(url, f"ALTER ROLE {login} NOINHERIT; GRANT postgres TO {login}")
+    with create_engine(url.replace("postgres@", f"{login}@"), poolclass=NullPool).connect() as conn:
+        revise(conn, "SET LOCAL ROLE postgres")
+    assert databases.catalog(url) == databases.catalog(migrated(databases))

@@ -44,7 +44,7 @@ END $$"""
 _REFUSE_IF: Final = """DO $$ BEGIN
   IF {condition} THEN
     RAISE 'Landed''s tables are too large to upgrade inside this transaction, which would block the application. '
-      'Run `landed migrate --database URL` first, and then repeat this migration.';
+      'Run `landed migrate --database URL` first, or pass may_commit=True in Alembic.';
   END IF;
 END $$"""
 
@@ -65,28 +65,32 @@ def read_changes(dialect: str, group: str, version: int) -> list[str]:
     Raises:
         ConfigurationError: The dialect, the group or the version does not exist.
     """
-    statements = [
-        statement.replace("INDEX CONCURRENTLY", "INDEX")
-        for phase in read_phases(dialect, group, version)
-        for statement in phase.statements
-    ]
-    if condition := needs_phases_sql(dialect, group, version):
+    phases = read_phases(dialect, group, version, is_concurrent=False)
+    statements = [statement for phase in phases for statement in phase.statements]
+    if condition := is_large_sql(dialect, group, version):
         statements.insert(0, _REFUSE_IF.format(condition=condition))
     return statements
 
 
-def read_phases(dialect: str, group: str, version: int) -> list[Phase]:
-    """Return the same change as ``read_changes``, in phases that build indexes without blocking writes.
+def read_phases(
+    dialect: str, group: str, version: int, *, is_concurrent: bool = True
+) -> list[Phase]:
+    """Return the same change as ``read_changes``, in phases that end at each ``COMMIT`` of the file.
 
+    With ``is_concurrent``, each index is a phase too, which does not block writes.
     The previous release can use the schema after each phase, and all of them can be repeated.
     """
     phases = [Phase([])]
     for statement in _read(dialect, group, version, dialect):
-        if found := _CONCURRENT_INDEX.search(statement):
+        found = _CONCURRENT_INDEX.search(statement)
+        if found:
             phases[-1].statements.append(_DROP_IF_INVALID.format(**found.groupdict()))
+        if found and is_concurrent:
             phases += [Phase([statement], found["index"]), Phase([])]
+        elif statement == "COMMIT":
+            phases.append(Phase([]))
         else:
-            phases[-1].statements.append(statement)
+            phases[-1].statements.append(statement.replace("INDEX CONCURRENTLY", "INDEX"))
     return [phase for phase in phases if phase.statements]
 
 
@@ -101,7 +105,7 @@ def read_upgrade(dialect: str, group: str, version: int) -> list[str]:
     return statements
 
 
-def needs_phases_sql(dialect: str, group: str, version: int) -> str:
+def is_large_sql(dialect: str, group: str, version: int) -> str:
     """Return an SQL condition that is true if a large table lacks an index of ``version``.
 
     It is empty if the version adds no index to an existing table.

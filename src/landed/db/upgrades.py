@@ -1,6 +1,6 @@
 """Upgrades of existing tables on PostgreSQL, beside the application's traffic.
 
-Small tables are upgraded in one transaction. For large ones, indexes are built concurrently between short
+Small tables are indexed while they are locked. For large ones, indexes are built concurrently between short
 transactions. Such a build waits for every older snapshot in the database, so a process that waits for its
 turn polls, and keeps no transaction open.
 """
@@ -10,14 +10,16 @@ from __future__ import annotations
 import logging
 import time
 from collections.abc import Iterable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
+from functools import partial
 from typing import Any, Final
 
 from sqlalchemy import Connection, Engine, text
 
 from landed._internal.errors import StorageError
 from landed.db import scripts
-from landed.db.connection import DURABLE, connect_separately
+from landed.db.connection import DURABLE, connect_separately, listening
+from landed.db.roles import set_role
 
 _LOG: Final = logging.getLogger("landed.migrations")
 _TURN: Final = 0x6C64_7570_6772_6164
@@ -35,18 +37,23 @@ UNION SELECT pid, '' FROM pg_catalog.pg_stat_progress_create_index WHERE datname
 _IS_UNTOUCHED: Final = """
 SELECT NOT EXISTS (
   SELECT FROM pg_catalog.pg_locks
-  WHERE pid = pg_catalog.pg_backend_pid() AND locktype <> 'virtualxid' AND mode <> 'AccessShareLock'
-    OR pid = pg_catalog.pg_backend_pid() AND relation IN (
+  WHERE pid = pg_catalog.pg_backend_pid() AND locktype <> 'virtualxid'
+    AND (mode <> 'AccessShareLock' OR relation IN (
       SELECT oid FROM pg_catalog.pg_class
       WHERE relnamespace = 'landed'::regnamespace AND NOT pg_catalog.starts_with(relname, 'landed_migrations')
-    )
+    ))
 )"""
+_HAS_LOCKED_QUEUE: Final = """
+SELECT count(*) FROM pg_catalog.pg_locks WHERE pid = pg_catalog.pg_backend_pid()
+  AND relation = 'landed.landed_tasks'::regclass AND mode = 'AccessExclusiveLock'
+"""
+_INHERITS_ROLE: Final = "SELECT pg_catalog.pg_has_role(session_user, current_user, 'USAGE')"
 
 
 def upgrade(engine: Engine, version: int, *, role: str | None = None) -> None:
     """Bring the tables from the previous version to ``version``, unless another process has done so.
 
-    This opens up to two connections outside the engine's pool, which switch to ``role`` if it is given.
+    This opens two connections outside the engine's pool, which switch to ``role`` if it is given.
 
     Raises:
         StorageError: A long transaction prevents the build of an index.
@@ -59,14 +66,13 @@ def upgrade(engine: Engine, version: int, *, role: str | None = None) -> None:
             return
         _LOG.info("Upgrading Landed's tables to schema version %d.", version)
         script = "postgresql", "application", version
-        if not conn.scalar(text(f"SELECT {scripts.needs_phases_sql(*script) or 'false'}")):
-            _commit(conn, scripts.read_changes(*script))
-            return
+        is_large = conn.scalar(text(f"SELECT {scripts.is_large_sql(*script) or 'false'}"))
         # This transaction keeps the turn. A pooler would lose track of a lock of the session.
         execute_all(conn, ["SET LOCAL idle_in_transaction_session_timeout = 0"])
         with _connect(engine, role) as builder:
-            _wait_for_older_transactions(builder)
-            for phase in scripts.read_phases(*script):
+            if is_large:
+                _wait_for_older_transactions(builder)
+            for phase in scripts.read_phases(*script, is_concurrent=is_large):
                 if phase.index_name is None:
                     _commit(builder, phase.statements)
                 else:
@@ -81,7 +87,13 @@ def can_upgrade_beside(conn: Connection) -> bool:
     is_untouched = conn.scalar(text(_IS_UNTOUCHED))
     # Last, because a driver can keep the snapshot of a query until its next statement.
     level = conn.scalar(text("SHOW transaction_isolation"))
-    return bool(is_untouched) and level == "read committed"
+    driver: Any = conn.connection.dbapi_connection
+    return bool(driver.autocommit or (is_untouched and level == "read committed"))
+
+
+def has_locked_queue(conn: Connection) -> bool:
+    """Return whether a transaction already has the queue to itself, as after creating it."""
+    return bool(conn.scalar(text(_HAS_LOCKED_QUEUE)))
 
 
 def execute_all(conn: Connection, statements: Iterable[str]) -> None:
@@ -93,10 +105,9 @@ def execute_all(conn: Connection, statements: Iterable[str]) -> None:
 @contextmanager
 def _connect(engine: Engine, role: str | None) -> Iterator[Connection]:
     with connect_separately(engine) as conn:
-        if role is not None and role != conn.scalar(text("SELECT current_user")):
-            conn.execute(text("SELECT pg_catalog.set_config('role', :role, false)"), {"role": role})
-        conn.commit()
-        yield conn
+        # In each transaction, because a pooler would pass the role of a session on to other clients.
+        with listening(conn, "begin", partial(set_role, role=role)) if role else nullcontext():
+            yield conn
 
 
 def _take_turn(conn: Connection) -> None:
@@ -135,7 +146,10 @@ def _commit(conn: Connection, statements: list[str]) -> None:
 def _autocommit(conn: Connection, statements: list[str]) -> None:
     driver: Any = conn.connection.dbapi_connection
     with conn.begin():
-        driver.commit()  # a listener of the application may have begun a transaction
+        if not conn.scalar(text(_INHERITS_ROLE)):
+            role = conn.scalar(text("SELECT pg_catalog.quote_ident(current_user)"))
+            statements = [f"SET ROLE {role}", *statements]
+        driver.commit()
         driver.autocommit = True
         execute_all(conn, statements)
         driver.autocommit = False

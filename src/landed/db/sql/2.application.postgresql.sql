@@ -1,44 +1,81 @@
+-- Let a migration hold back the claims of version 1, as it can those of version 2. See landed_lock.
+DO $$
+DECLARE
+  definition text := pg_catalog.pg_get_functiondef('landed.landed_claim'::regproc);
+BEGIN
+  IF definition !~ 'advisory' THEN
+    EXECUTE pg_catalog.regexp_replace(definition, 'BEGIN',
+      'BEGIN IF NOT pg_try_advisory_xact_lock_shared(7810476970909199731) THEN requests := ''{}''; END IF;');
+  END IF;
+END
+$$;
+
+COMMIT;
+
 -- Lock tables beside traffic. Other statements queue behind a request for a lock, so each try is short: below
--- the default deadlock_timeout, and below the time for which a starting task waits. Later tries are longer,
--- so that running tasks can end. The setting landed.migration_timeout limits the total time.
+-- the default deadlock_timeout, and below the time for which a starting task waits. The setting
+-- landed.migration_timeout limits the total time.
 CREATE OR REPLACE FUNCTION landed.landed_lock(lock_mode text, VARIADIC tables regclass[]) RETURNS void
 LANGUAGE plpgsql
 SET search_path = pg_catalog, pg_temp SET lock_timeout = 0
 AS $$
 DECLARE
   patience interval := coalesce(nullif(current_setting('landed.migration_timeout', true), ''), '60 s');
-  deadline timestamptz := clock_timestamp() + patience;
+  began timestamptz := clock_timestamp();
   wait_ms int := 100;
-  started timestamptz;
+  tried timestamptz;
   this_table regclass;
+  holders text[];
+  pids text;
+  is_deadlocked boolean;
+  blockers text[] := '{}';
 BEGIN
   LOOP
-    BEGIN
-      started := clock_timestamp();
-      FOREACH this_table IN ARRAY tables LOOP
-        PERFORM set_config(
-          'lock_timeout', greatest(1, wait_ms - 1000 * extract(epoch FROM clock_timestamp() - started))::int::text, true
-        );
-        EXECUTE format('LOCK %s IN %s MODE', this_table, lock_mode);
-      END LOOP;
-      RETURN;
-    EXCEPTION WHEN lock_not_available OR deadlock_detected THEN
-      EXIT WHEN clock_timestamp() >= deadline;
-    END;
-    PERFORM pg_sleep(wait_ms / 1000.0);
-    wait_ms := least(2 * wait_ms, 800);
+    SELECT array_agg(l.virtualtransaction), coalesce(
+      string_agg(DISTINCT l.pid::text, ', ') FILTER (WHERE l.virtualtransaction = ANY (blockers)),
+      string_agg(DISTINCT l.pid::text, ', '), pids
+    ), bool_or(pg_backend_pid() = ANY (pg_blocking_pids(l.pid))) INTO holders, pids, is_deadlocked
+    FROM pg_locks l JOIN pg_database d ON d.oid = l.database
+    WHERE d.datname = current_database() AND l.relation = ANY (tables::oid[]) AND l.granted
+      AND l.pid IS DISTINCT FROM pg_backend_pid()
+      AND (lock_mode = 'ACCESS EXCLUSIVE' OR l.mode NOT IN ('AccessShareLock', 'RowShareLock'));
+    IF is_deadlocked THEN
+      RAISE deadlock_detected USING MESSAGE = format(
+        'Landed''s tables cannot be upgraded in this transaction, because it has locked a table that running '
+        'work needs (process ids: %s). Run `landed migrate --database URL` first, or pass may_commit=True in Alembic.', pids
+      );
+    END IF;
+    EXIT WHEN tried IS NOT NULL AND clock_timestamp() >= began + patience;
+    -- While a transaction that outlasted the last try is open, another try would only stall the application.
+    IF (holders && blockers) IS NOT TRUE THEN
+      tried := clock_timestamp();
+      BEGIN
+        FOREACH this_table IN ARRAY tables LOOP
+          PERFORM set_config(
+            'lock_timeout', greatest(1, wait_ms - 1000 * extract(epoch FROM clock_timestamp() - tried))::int::text, true
+          );
+          EXECUTE format('LOCK %s IN %s MODE', this_table, lock_mode);
+        END LOOP;
+        RETURN;
+      EXCEPTION WHEN lock_not_available OR deadlock_detected THEN
+        blockers := holders;
+      END;
+      -- Running tasks hold a lock on the queue, and may always overlap. So let no more start until the commit.
+      IF tried > began + interval '2 s' THEN
+        BEGIN
+          PERFORM set_config('lock_timeout', '20s', true);
+          PERFORM pg_advisory_xact_lock(7810476970909199731);
+        EXCEPTION WHEN lock_not_available OR deadlock_detected THEN
+        END;
+      END IF;
+      wait_ms := least(2 * wait_ms, 800);
+    END IF;
+    PERFORM pg_sleep(wait_ms / 2000.0);
   END LOOP;
   RAISE lock_not_available USING MESSAGE = format(
-    'The migration could not lock %s within %s s. Blocking process ids, oldest transaction first: %s. '
-    'The previous release keeps working. End those transactions, and migrate again. If they are long '
-    'jobs, stop the workers first.',
-    array_to_string(tables, ', '), extract(epoch FROM patience)::float, array_to_string(ARRAY(
-      SELECT coalesce(l.pid::text, 'a prepared transaction')
-      FROM pg_locks l JOIN pg_database d ON d.oid = l.database LEFT JOIN pg_stat_activity a ON a.pid = l.pid
-      WHERE d.datname = current_database() AND l.relation = ANY (tables::oid[]) AND l.granted
-        AND l.pid IS DISTINCT FROM pg_backend_pid()
-      GROUP BY l.pid ORDER BY min(a.xact_start) LIMIT 10
-    ), ', ')
+    'The migration could not lock %s within %s s. Blocking process ids: %s. The previous release keeps '
+    'working. Migrate again when those transactions have ended. If they are long jobs, stop the workers first.',
+    array_to_string(tables, ', '), extract(epoch FROM patience)::float, coalesce(pids, 'see pg_prepared_xacts')
   );
 END
 $$;
@@ -140,8 +177,8 @@ $$;
 
 SELECT landed.landed_copy_grants('FUNCTION', 'landed.landed_end', 'landed.landed_track_order');
 
-CREATE OR REPLACE TRIGGER landed_tasks_arrive BEFORE INSERT ON landed.landed_tasks FOR EACH ROW
-WHEN (NEW.order_key IS NOT NULL AND NEW.order_seq IS NOT NULL)
+CREATE OR REPLACE TRIGGER landed_tasks_leave AFTER DELETE ON landed.landed_tasks FOR EACH ROW
+WHEN (OLD.order_key IS NOT NULL)
 EXECUTE FUNCTION landed.landed_track_order();
 
 CREATE OR REPLACE TRIGGER landed_tasks_move BEFORE UPDATE OF order_key, order_domain, queue, order_seq ON landed.landed_tasks FOR EACH ROW
@@ -149,8 +186,8 @@ WHEN (coalesce(OLD.order_key, NEW.order_key) IS NOT NULL
   AND (OLD.order_key, OLD.order_domain, OLD.queue, OLD.order_seq) IS DISTINCT FROM (NEW.order_key, NEW.order_domain, NEW.queue, NEW.order_seq))
 EXECUTE FUNCTION landed.landed_track_order();
 
-CREATE OR REPLACE TRIGGER landed_tasks_leave AFTER DELETE ON landed.landed_tasks FOR EACH ROW
-WHEN (OLD.order_key IS NOT NULL)
+CREATE OR REPLACE TRIGGER landed_tasks_arrive BEFORE INSERT ON landed.landed_tasks FOR EACH ROW
+WHEN (NEW.order_key IS NOT NULL AND NEW.order_seq IS NOT NULL)
 EXECUTE FUNCTION landed.landed_track_order();
 
 -- Consume a page of each queue's changes, and unblock the first tasks of their keys. Return the number consumed.
@@ -385,7 +422,9 @@ DECLARE
   has_marked boolean;
   has_more boolean := false;
 BEGIN
-  IF EXISTS (SELECT FROM landed.landed_order_changes c WHERE c.queue = ANY (served)) THEN
+  IF NOT pg_try_advisory_xact_lock_shared(7810476970909199731) THEN
+    requests := '{}';  -- a migration waits for the running tasks to end. See landed_lock
+  ELSIF EXISTS (SELECT FROM landed.landed_order_changes c WHERE c.queue = ANY (served)) THEN
     taken := landed.landed_unblock(served);
     -- The rest may be held by a worker that cannot run the unblocked task, so do not wait for the next poll.
     IF EXISTS (SELECT FROM landed.landed_order_changes c WHERE c.queue = ANY (served)) THEN

@@ -54,7 +54,7 @@ from landed.ops.data.key_parts import has_part
 from landed.ops.timeline import find_subjects, tenants_of
 from landed.ops.triage.incident_text import Subjects
 from landed.ops.triage.incidents import VERB
-from landed.worker.store import subscriptions
+from landed.worker.store import blocking, subscriptions
 from landed.worker.store.tasks import MARKER_COLUMNS, TASK, all_tasks, markers_of
 
 _PAGE: Final = 500
@@ -248,6 +248,9 @@ def forget(
     for page in pages:
         results.append(database.transact_page(partial(erase, page)))
         on_progress(len(results) * _PAGE, len(ids) - len(results) * _PAGE)
+    # The order key of a finished task stays in a change until a worker has consumed it.
+    while with_names and database.transact_sync(blocking.consume_changes) >= blocking.PAGE:
+        pass
     return database.transact_sync(
         lambda db: perform(db, action, _ERASE, subject, partial(finish, db))
     )

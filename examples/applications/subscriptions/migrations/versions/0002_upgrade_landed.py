@@ -7,4 +7,4 @@ down_revision = "0001"
 
 
 def upgrade() -> None:
-    upgrade_landed(version=2)
+    upgrade_landed(version=2, may_commit=True)
