@@ -11,13 +11,15 @@ import psycopg
 import pytest
 from alembic.migration import MigrationContext
 from alembic.operations import Operations
-from sqlalchemy import NullPool, create_engine, event, make_url
+from sqlalchemy import NullPool, create_engine, event, make_url, text
 from sqlalchemy.exc import DBAPIError
 from sqlalchemy.ext.asyncio import async_sessionmaker, create_async_engine
+from sqlalchemy.orm import Session
 
 from landed import Landed
 from landed.alembic import upgrade
 from landed.db import scripts, upgrades
+from tests.db.frozen.shop import Shop
 from tests.db.test_schema_sql import migrated, on_postgres, printed, start
 from tests.support import forked
 from tests.support.database_tools import databases, query  # noqa: F401
@@ -195,7 +197,7 @@ def test_the_queue_works_during_an_index_build_and_after_its_interruption(databa
     )
     with ThreadPoolExecutor() as pool, connect(url) as report, monkeypatch.context() as patch:
         # As if the report had begun just after the migration.
-        patch.setattr(upgrades, "_wait_for_older_transactions", lambda _: None)
+        patch.setattr(upgrades, "_wait_for_older_transactions", lambda *_: None)
         report.execute("SET TRANSACTION ISOLATION LEVEL REPEATABLE READ; SELECT 1")
         migration = pool.submit(run, ["migrate", "--database", url])
         while not query(url, waiting):
@@ -262,3 +264,23 @@ def test_alembic_upgrades_with_the_role_that_its_environment_has_chosen(database
     with create_engine(url.replace("postgres@", f"{login}@"), poolclass=NullPool).connect() as conn:
         revise(conn, "SET LOCAL ROLE postgres")
     assert databases.catalog(url) == databases.catalog(migrated(databases))
+
+
+@on_postgres
+def test_a_request_that_starts_the_upgrade_after_a_query_does_not_block_it(databases):
+    url = create_version_1(databases, LARGE)
+    shop = Shop(url, auto_migrate=True)
+    with Session(shop.engine) as db, db.begin():
+        db.execute(text("SELECT * FROM pg_class WHERE relname = :name"), {"name": "orders"})
+        shop.pack.later(db, "7")
+    asyncio.run(shop.close())
+    assert query(url, "SELECT key FROM landed.landed_tasks WHERE kind = 'job'") == [("7",)]
+
+
+@on_postgres
+def test_the_printed_sql_records_no_version_without_its_indexes(databases, capsys):
+    url = create_version_1(databases, SMALL)
+    script = printed(capsys, "--database", url, "--from", "1")
+    with pytest.raises(AssertionError, match="was not built"):
+        databases.execute(url, script.replace("CREATE INDEX CONCURRENTLY", "--", 1))
+    assert run(["migrate", "--database", url, "--check"]) == 1

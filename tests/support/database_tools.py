@@ -67,7 +67,7 @@ class Databases:
         done = subprocess.run(
             command, capture_output=True, text=True, timeout=120, check=False, **options
         )
-        assert (done.returncode, done.stderr) == (0, "")
+        assert (done.returncode, done.stderr) == (0, ""), done.stderr
         return done.stdout
 
 

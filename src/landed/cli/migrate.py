@@ -3,9 +3,6 @@
 from __future__ import annotations
 
 import json
-import logging
-from collections.abc import Iterator
-from contextlib import contextmanager
 from enum import StrEnum
 from importlib import import_module
 from typing import TYPE_CHECKING, Annotated
@@ -165,29 +162,13 @@ def _apply(engine: Engine, app: Landed | None, log: str | None, role: str | None
             _check_owner(conn)
 
     Database(engine).ping()
-    with _showing_progress():
-        before = migrations.migrate(engine)
+    before = migrations.migrate(engine)
     migrations.run_at_startup(engine, apply)
     if log is not None:
         store = app and app._resources.store
         parameters = store.connect_parameters if store else dict
         import_module("landed.log.cli.migrate").migrate(log, grants(Group.LOG), parameters)
     return before
-
-
-@contextmanager
-def _showing_progress() -> Iterator[None]:
-    logger = logging.getLogger("landed.migrations")
-    handler = logging.StreamHandler()
-    logger.addHandler(handler)
-    logger.setLevel(logging.INFO)
-    logger.propagate = False
-    try:
-        yield
-    finally:
-        logger.removeHandler(handler)
-        logger.setLevel(logging.NOTSET)
-        logger.propagate = True
 
 
 def _check_owner(conn: Connection) -> None:

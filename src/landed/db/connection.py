@@ -289,6 +289,15 @@ def connect_separately(engine: Engine) -> Iterator[Connection]:
         pool.dispose()
 
 
+def is_behind_pooler(connection: Any) -> bool:
+    """Return whether a DBAPI connection to PostgreSQL was given an invented process id, as poolers do."""
+    driver = getattr(connection, "driver_connection", connection)
+    reported_pid = driver.info.backend_pid if hasattr(driver, "info") else driver.get_server_pid()
+    with closing(connection.cursor()) as cursor:
+        cursor.execute("SELECT pg_catalog.pg_backend_pid()")
+        return bool(cursor.fetchone()[0] != reported_pid)
+
+
 def insert_into(conn: Connection, table: Table) -> postgresql.Insert | sqlite.Insert:
     """Return the dialect's INSERT, which supports ``ON CONFLICT``."""
     insert = postgresql.insert if is_postgres(conn.dialect) else sqlite.insert

@@ -51,6 +51,7 @@ from landed.db.connection import (
     configure_sqlite,
     discard_read_only_connections,
     forbid_use_after_fork,
+    is_behind_pooler,
     is_postgres,
     reconnect_after_fork,
     roll_back_failed_commits,
@@ -457,7 +458,7 @@ def _create_loop_engine(source: Engine, design: _PoolDesign) -> _LoopEngine:
             if is_postgres(source.dialect):
                 source.dialect.set_isolation_level(adapted, "READ COMMITTED")
                 if source.dialect.driver == "asyncpg":
-                    record.info[NEEDS_TRANSACTION] = _is_behind_pooler(adapted)
+                    record.info[NEEDS_TRANSACTION] = is_behind_pooler(adapted)
                 adapted.commit()
         except BaseException:
             record.dbapi_connection = None
@@ -472,13 +473,6 @@ def _create_loop_engine(source: Engine, design: _PoolDesign) -> _LoopEngine:
         pool.run = engine.run_with_deadline
     adopt_engine(engine)
     return engine
-
-
-def _is_behind_pooler(connection: Any) -> bool:
-    """Return whether an asyncpg connection was given an invented process id, as poolers do."""
-    with closing(connection.cursor()) as cursor:
-        cursor.execute("SELECT pg_catalog.pg_backend_pid()")
-        return bool(cursor.fetchone()[0] != connection.driver_connection.get_server_pid())
 
 
 def _schemas_of(source: Engine) -> dict[str, Any]:

@@ -41,6 +41,12 @@ DO $$ BEGIN
     DROP INDEX landed.{{index}};
   END IF;
 END $$"""
+_CHECK_VALID: Final = f"""-- psql continues after an error unless it is told to stop.
+DO $$ BEGIN
+  IF {_IS_VALID} IS NOT TRUE THEN
+    RAISE 'The index {{index}} was not built. Run this migration again.';
+  END IF;
+END $$"""
 _REFUSE_IF: Final = """DO $$ BEGIN
   IF {condition} THEN
     RAISE 'Landed''s tables are too large to upgrade inside this transaction, which would block the application. '
@@ -91,6 +97,8 @@ def read_phases(
             phases.append(Phase([]))
         else:
             phases[-1].statements.append(statement.replace("INDEX CONCURRENTLY", "INDEX"))
+    names = [phase.index_name for phase in phases if phase.index_name]
+    phases[-1].statements[:0] = [_CHECK_VALID.format(index=name) for name in names]
     return [phase for phase in phases if phase.statements]
 
 

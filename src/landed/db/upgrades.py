@@ -10,18 +10,20 @@ from __future__ import annotations
 import logging
 import time
 from collections.abc import Iterable, Iterator
-from contextlib import contextmanager, nullcontext
+from contextlib import contextmanager
 from functools import partial
 from typing import Any, Final
 
-from sqlalchemy import Connection, Engine, text
+from sqlalchemy import Connection, Engine, event, text
+from sqlalchemy.exc import DBAPIError
 
 from landed._internal.errors import StorageError
 from landed.db import scripts
-from landed.db.connection import DURABLE, connect_separately, listening
+from landed.db.connection import DURABLE, connect_separately, is_behind_pooler, is_lock_timeout
 from landed.db.roles import set_role
 
-_LOG: Final = logging.getLogger("landed.migrations")
+_LOG: Final = logging.getLogger("landed")
+"""Progress is logged as a warning, which Python shows by default. A start would otherwise seem to hang."""
 _TURN: Final = 0x6C64_7570_6772_6164
 """An advisory lock. It is not the one for creating tables, for which processes wait with a snapshot."""
 _PAUSE: Final = "SELECT pg_catalog.pg_sleep(0.1)"
@@ -47,7 +49,8 @@ _HAS_LOCKED_QUEUE: Final = """
 SELECT count(*) FROM pg_catalog.pg_locks WHERE pid = pg_catalog.pg_backend_pid()
   AND relation = 'landed.landed_tasks'::regclass AND mode = 'AccessExclusiveLock'
 """
-_INHERITS_ROLE: Final = "SELECT pg_catalog.pg_has_role(session_user, current_user, 'USAGE')"
+_BUILD_SETTINGS: Final = """SELECT pg_catalog.set_config('role', current_user, false),
+  pg_catalog.set_config('statement_timeout', '0', false), pg_catalog.set_config('lock_timeout', :ms, false)"""
 
 
 def upgrade(engine: Engine, version: int, *, role: str | None = None) -> None:
@@ -64,31 +67,36 @@ def upgrade(engine: Engine, version: int, *, role: str | None = None) -> None:
         stored = "SELECT max(version) FROM landed.landed_migrations WHERE tables = 'core'"
         if conn.scalar(text(stored)) >= version:
             return
-        _LOG.info("Upgrading Landed's tables to schema version %d.", version)
+        _LOG.warning("Upgrading Landed's tables to schema version %d.", version)
         script = "postgresql", "application", version
         is_large = conn.scalar(text(f"SELECT {scripts.is_large_sql(*script) or 'false'}"))
+        timeout_s = float(conn.scalar(text(_TIMEOUT_S)))
         # This transaction keeps the turn. A pooler would lose track of a lock of the session.
         execute_all(conn, ["SET LOCAL idle_in_transaction_session_timeout = 0"])
         with _connect(engine, role) as builder:
             if is_large:
-                _wait_for_older_transactions(builder)
+                _wait_for_older_transactions(builder, timeout_s)
             for phase in scripts.read_phases(*script, is_concurrent=is_large):
                 if phase.index_name is None:
                     _commit(builder, phase.statements)
                 else:
-                    _LOG.info(
+                    _LOG.warning(
                         "Building the index %s. The application keeps working.", phase.index_name
                     )
-                    _autocommit(builder, phase.statements)
+                    _build_index(builder, phase.statements, timeout_s)
 
 
 def can_upgrade_beside(conn: Connection) -> bool:
     """Return whether a connection holds no lock or snapshot for which ``upgrade`` could wait forever."""
     is_untouched = conn.scalar(text(_IS_UNTOUCHED))
-    # Last, because a driver can keep the snapshot of a query until its next statement.
-    level = conn.scalar(text("SHOW transaction_isolation"))
     driver: Any = conn.connection.dbapi_connection
-    return bool(driver.autocommit or (is_untouched and level == "read committed"))
+    return bool(driver.autocommit or (is_untouched and release_snapshot(conn)))
+
+
+def release_snapshot(conn: Connection) -> bool:
+    """Keep an open transaction from delaying the build of an index. Return whether its level allows that."""
+    # A driver can keep the snapshot of a query until its next statement, and this one takes none.
+    return bool(conn.scalar(text("SHOW transaction_isolation")) == "read committed")
 
 
 def has_locked_queue(conn: Connection) -> bool:
@@ -105,24 +113,24 @@ def execute_all(conn: Connection, statements: Iterable[str]) -> None:
 @contextmanager
 def _connect(engine: Engine, role: str | None) -> Iterator[Connection]:
     with connect_separately(engine) as conn:
-        # In each transaction, because a pooler would pass the role of a session on to other clients.
-        with listening(conn, "begin", partial(set_role, role=role)) if role else nullcontext():
-            yield conn
+        if role is not None:
+            # In each transaction, because a pooler would pass the role of a session on to other clients.
+            event.listen(conn, "begin", partial(set_role, role=role))
+        yield conn
 
 
 def _take_turn(conn: Connection) -> None:
     is_reported = False
     while not conn.scalar(text(f"SELECT pg_catalog.pg_try_advisory_xact_lock({_TURN})")):
         if not is_reported:
-            _LOG.info("Waiting for another process, which is upgrading Landed's tables.")
+            _LOG.warning("Waiting for another process, which is upgrading Landed's tables.")
             is_reported = True
         execute_all(conn, [_PAUSE])
         conn.rollback()
 
 
-def _wait_for_older_transactions(conn: Connection) -> None:
-    """Wait for what a build would wait for, because the build itself would neither give up nor say why."""
-    timeout_s = float(conn.scalar(text(_TIMEOUT_S)))
+def _wait_for_older_transactions(conn: Connection, timeout_s: float) -> None:
+    """Wait for what a build would wait for, and name it if that takes too long."""
     until_s = time.monotonic() + timeout_s
     obstacles = set(conn.execute(text(_OBSTACLES)))
     conn.rollback()
@@ -130,7 +138,7 @@ def _wait_for_older_transactions(conn: Connection) -> None:
         if time.monotonic() >= until_s:
             pids = ", ".join(sorted({str(row.pid) for row in obstacles}))
             raise StorageError(
-                f"The migration cannot build an index beside a transaction that has run for {timeout_s:g} s, "
+                f"The migration cannot build an index beside a long transaction, "
                 f"such as a backup. Blocking process ids: {pids}. The previous release keeps working. "
                 "Migrate again when they have ended."
             )
@@ -143,13 +151,17 @@ def _commit(conn: Connection, statements: list[str]) -> None:
     conn.commit()
 
 
-def _autocommit(conn: Connection, statements: list[str]) -> None:
+def _build_index(conn: Connection, statements: list[str], timeout_s: float) -> None:
     driver: Any = conn.connection.dbapi_connection
-    with conn.begin():
-        if not conn.scalar(text(_INHERITS_ROLE)):
-            role = conn.scalar(text("SELECT pg_catalog.quote_ident(current_user)"))
-            statements = [f"SET ROLE {role}", *statements]
-        driver.commit()
-        driver.autocommit = True
-        execute_all(conn, statements)
-        driver.autocommit = False
+    try:
+        with conn.begin():
+            if not is_behind_pooler(driver):  # it would pass these settings on to other clients
+                conn.execute(text(_BUILD_SETTINGS), {"ms": str(round(timeout_s * 1000))})
+            driver.commit()
+            driver.autocommit = True
+            execute_all(conn, statements)
+            driver.autocommit = False
+    except DBAPIError as e:
+        if is_lock_timeout(e):
+            _wait_for_older_transactions(conn, 0)  # its error names them
+        raise

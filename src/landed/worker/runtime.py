@@ -44,6 +44,7 @@ from landed.db.notifications import Notifier
 from landed.db.pools import in_greenlet, read_pool_size
 from landed.db.roles import as_login_role, restricted_role
 from landed.db.sessions import run_in_sync_session, write_bind, write_connection
+from landed.db.upgrades import release_snapshot
 from landed.worker.definitions.attempt_scope import AroundHook
 from landed.worker.definitions.registry import Registry
 from landed.worker.definitions.signatures import (
@@ -402,9 +403,15 @@ class Runtime:
             return
         with connect() as conn, self._using_own_rights(conn):
             migrations.check_privileges(conn, migrations.CORE)
-            if migrations.read_version(conn) >= migrations.CORE.newest or not self.auto_migrate:
+            version = migrations.read_version(conn)
+            if version >= migrations.CORE.newest or not self.auto_migrate:
                 self._open_within(conn, self.on_open, self.on_enqueue_early)
                 return
+        with connect() as conn:
+            if (
+                not release_snapshot(conn) and version
+            ):  # the upgrade might wait for this transaction
+                raise StorageError("Landed's tables are being upgraded. Retry the transaction.")
         attempt.wait()  # only the startup can create the tables
 
     def _open_within(self, conn: Connection, *callbacks: list[StartupCallback]) -> None:
