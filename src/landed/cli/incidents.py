@@ -304,7 +304,7 @@ def resolve(
                 "option."
             )
         return _finish_resolution(db, action, earlier_incident, is_repeat=True)
-    incident = _require_one(_find_incidents(db, devices, subject), subject)
+    incident = _require_one(_find_incidents(db, devices, subject, is_brief=True), subject)
     available = {
         _arguments_for(option["action"]): option["action"] for option in incident["actions"]
     }
@@ -389,6 +389,7 @@ def _find_incidents(
     subject: str | None,
     *,
     with_related: bool = False,
+    is_brief: bool = False,
 ) -> list[Json]:
     """Return the open incidents that match an incident id or a name such as ``order/77``.
 
@@ -401,7 +402,7 @@ def _find_incidents(
         sweep_sync(db, subject or "")
         return db.in_background().read_sync(
             lambda tx: _incident_list(db, tx.conn, devices).find_open(
-                subject or "", is_narrow=True, with_related=with_related
+                subject or "", is_narrow=True, with_related=with_related, is_brief=is_brief
             )
         )
     now_us = int(SystemClock().wall_ms()) * 1000

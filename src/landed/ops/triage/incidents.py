@@ -502,23 +502,33 @@ class IncidentList:
         return next(map(self._format_derived, matches), None)
 
     def find_open(
-        self, text: str, *, is_narrow: bool = False, with_related: bool = False
+        self,
+        text: str,
+        *,
+        is_narrow: bool = False,
+        with_related: bool = False,
+        is_brief: bool = False,
     ) -> list[Json]:
         """Return the open incidents that match ``text``, as JSON.
 
         ``text`` is an incident id, or the name of an affected event, effect or job, such as
         ``order/77``. With ``is_narrow``, an unknown outcome is returned without the rest of its group.
-        With ``with_related``, ``order/77`` also matches ``order/77/2``.
+        With ``with_related``, ``order/77`` also matches ``order/77/2``. With ``is_brief``, an incident has
+        only the details of its card, without its timeline or the names of all its subjects.
         """
         id = next((derived.id for derived in self._derived if derived.info.about == text), text)
         entry = self.get_open(id)
         if entry is not None:
-            return [self._with_details(entry)]
+            return [entry if is_brief else self._with_details(entry)]
         find = find_related if with_related else find_subjects
         causes = self._causes(find(self.db.conn, text), is_narrow=is_narrow)
         ids = [*causes.values(), *self._requests_named(text, is_narrow=is_narrow)]
         matches = (self.get_open(cause) for cause in dict.fromkeys(ids))
-        return [self._with_details(incident) for incident in matches if incident]
+        return [
+            incident if is_brief else self._with_details(incident)
+            for incident in matches
+            if incident
+        ]
 
     def _requests_named(self, text: str, *, is_narrow: bool) -> list[str]:
         rows = unknown_requests.find_incidents(self.db.conn, text)
