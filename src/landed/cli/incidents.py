@@ -295,6 +295,7 @@ def resolve(
     key = str(action.action_id)
     earlier = None
     if db is not None:
+        db.detect_restore()
         earlier = db.read_sync(lambda tx: find_decision(tx.conn, action.actor, key))
     if db is not None and earlier is not None:
         earlier_action, earlier_incident = earlier

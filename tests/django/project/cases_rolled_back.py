@@ -10,6 +10,7 @@ import pytest
 from django.core import checks
 from django.core.management import call_command
 from django.db import connections
+from django.db.migrations.loader import MigrationLoader
 from django.test import TestCase
 from django.utils.safestring import mark_safe
 from sqlalchemy import create_engine
@@ -19,7 +20,7 @@ from trials.models import Entry, Order
 
 from landed import ConfigurationError, Key, Landed
 from landed._internal import keys
-from landed.django import tables
+from landed.db import scripts
 from landed.frameworks.django import runtime
 from landed.providers import Stripe
 from landed.testing import harness_sync
@@ -93,8 +94,9 @@ def test_landeds_django_app_has_no_missing_migration_and_works_with_dumpdata(set
     call_command("makemigrations", "landed", check=True, dry_run=True, verbosity=0)
     call_command("dumpdata", "landed", "--all", stdout=(out := io.StringIO()))
     assert out.getvalue().strip() == "[]"
-    # When this fails, add a migration that calls tables.migrate.
-    assert [one.newest for one in tables.TABLE_SETS] == [1, 1]
+    loader = MigrationLoader(None)
+    (last,) = loader.graph.leaf_nodes("landed")
+    assert loader.get_migration(*last).operations[0].version == scripts.VERSION
 
 
 @pytest.fixture

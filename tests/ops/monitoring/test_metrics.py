@@ -275,12 +275,10 @@ async def probe(client: httpx.AsyncClient, prefix: str = "/landed") -> tuple[int
     return alive.status_code, ready.text, parse(scraped.text)["landed_database_up"][""]
 
 
-async def test_a_process_is_not_ready_with_the_schema_of_a_newer_release(app_db, caplog):
+async def test_a_process_is_not_ready_without_a_usable_schema(app_db, caplog):
     async with serving(Shop(sessions_for(app_db.url)).landed) as client:
         assert await probe(client) == (200, "ready\n", 1)
-        app_db.transact(
-            lambda conn: conn.execute(update(migrations.applied_versions).values(version=0))
-        )
+        app_db.transact(lambda conn: conn.execute(migrations.applied_versions.delete()))
         assert (await probe(client))[:2] == (200, "not ready\n")
     assert "migrate" in caplog.text
 
