@@ -171,7 +171,7 @@ async def test_a_continued_retry_leaves_out_members_that_failed_again_or_joined_
     async with Bank(app_db) as bank:
         seen = await bank.fail(404)
         assert await bank.press(seen, "retry") == (202, {"applied": 6, "skipped": 0, "left": 2})
-        assert (await bank.incidents())[0]["progress"] == {"done": 0, "of": 8, "failed": 0}
+        assert "have not been retried yet" in (await bank.incidents())[0]["note"]["text"]
         await bank.fail(404, [8])
         for _ in range(2):
             status, body = await bank.press(seen, "retry")
@@ -269,6 +269,34 @@ async def test_cancel_covers_the_work_of_its_preview_in_pages(app_db, command, n
         assert (cancelled, app_db.find_violations()) == (ORDERS * (name == "charge"), [])
     record = select(*audit_log.c["actor", "subject", "reason"]).filter_by(action="function.cancel")
     assert app_db.rows(record) == [("ann", f"function/{name}", "mistake")]
+
+
+@on_postgres
+@pytest.mark.slow
+async def test_cancel_refuses_work_that_was_committed_after_its_preview(app_db, command):
+    async with Bank(app_db) as bank:
+        bank.add(bank.expire, [0])
+        with bank.sessions.begin() as db:
+            bank.expire.later(db, 1)
+            _, printed = await command(bank, "cancel function expire")
+            preview = (await bank.http("GET", "/api/cancellations?function=expire")).json()
+        line = printed.partition("run: landed")[2].replace("…", "mistake")
+        assert "Review it again" in (await command(bank, line))[1]
+        assert (await bank.post("cancellations", **preview))[0] == 409
+        assert app_db.count(tasks) == 2
+
+
+@on_sqlite
+async def test_cancel_refuses_debounced_jobs_because_later_calls_join_them(app_db, command):
+    bank = Bank(app_db)
+
+    @bank.landed.job(debounce=True)
+    def reindex(db: Session, order: int): ...
+
+    async with bank:
+        bank.add(reindex, [0])
+        _, out = await command(bank, "cancel function reindex --yes --reason mistake")
+        assert ("is debounced" in out, app_db.count(tasks)) == (True, 1)
 
 
 @pytest.mark.slow

@@ -33,6 +33,14 @@ def function(
             help="Leave out work that was enqueued later. The preview prints the value.",
         ),
     ] = None,
+    at_most: Annotated[
+        int | None,
+        typer.Option(
+            metavar="COUNT",
+            min=0,
+            help="Change nothing if more calls are unfinished. The preview prints the value.",
+        ),
+    ] = None,
     is_confirmed: Annotated[
         bool, typer.Option("--yes", help="Cancel the work. Without this, only show a preview.")
     ] = False,
@@ -41,6 +49,7 @@ def function(
 
     This covers all tenants, and includes delayed and failed work. It cannot be undone, and needs --reason. An
     effect's `done` functions are called. Running work and effects that may have been executed are left as they are.
+    A debounced job cannot be cancelled in this way.
 
     Pause the function first, or workers keep starting its work. You can interrupt this command and run it again.
 
@@ -53,12 +62,15 @@ def function(
         preview = db.read_sync(lambda tx: cancellation.preview(tx, registry, name, as_of))
         return _format_preview(preview)
     db.detect_restore()
-    progress = run_pages(db, db.act(cancellation.begin, registry, action, name, as_of), action)
+    pages = db.act(cancellation.begin, registry, action, name, as_of, at_most)
+    progress = run_pages(db, pages, action)
     if progress.left:
         return report_interruption(progress, action, function=name)
     lines = [f"Cancelled {progress.applied:,} of the waiting calls of {name}."]
     if progress.skipped:
-        lines.append(f"Skipped {progress.skipped:,} that had started or may have been executed.")
+        lines.append(
+            f"Skipped {progress.skipped:,} that had started, had ended or may have been executed."
+        )
     return CommandResult({"function": name, **progress.to_json()}, lines)
 
 
@@ -72,6 +84,7 @@ def _format_preview(preview: Preview) -> CommandResult:
             lines.append("It is not paused, so workers keep starting its work. See `landed pause`.")
         lines.append(
             f"To cancel the waiting calls, run: {PROGRAM.get()} cancel function {shlex.quote(name)} "
-            f'--as-of {preview.as_of} --reason "…" --yes{TARGET.get()}'
+            f"--as-of {preview.as_of} --at-most {preview.waiting + preview.sent} "
+            f'--reason "…" --yes{TARGET.get()}'
         )
     return CommandResult(msgspec.to_builtins(preview), lines)

@@ -384,6 +384,7 @@ def cancel_function(runtime: Runtime, body: Json, *, actor: str, key: str) -> tu
     name = check_text("function", body["function"])
     reason = check_text("reason", body.get("reason", ""))
     as_of = max(int(body["as_of"]), 0)
+    count_max = int(body["waiting"]) + int(body["sent"]) if "waiting" in body else None
     if len(reason) < WHY_CHARS_MIN:
         raise InvalidRequestError(REASON_MISSING)
     action_id = uuid5(NAMESPACE_URL, f"{actor}/{key}")
@@ -391,7 +392,8 @@ def cancel_function(runtime: Runtime, body: Json, *, actor: str, key: str) -> tu
     detect_restore(runtime)
     try:
         pages = _transact(
-            runtime, lambda db: cancellation.begin(db, runtime.registry, action, name, as_of)
+            runtime,
+            lambda db: cancellation.begin(db, runtime.registry, action, name, as_of, count_max),
         )
         progress = run_pages(runtime, pages)
     except ActionRejectedError as e:

@@ -209,6 +209,8 @@ class Operator:
         """Cancel a function's work. That must change exactly the items that offer to be cancelled alone."""
         offered = [item for item in await self.activity() if "cancel" in item["actions"]]
         _, preview = await self.request(f"cancellations?function={name}")
+        if "is debounced" in preview.get("title", ""):
+            return
         _, response = await self._send(
             "cancellations", preview | {"reason": "checked"}, repeats=repeats
         )

@@ -123,4 +123,5 @@ def _parse_plan(text: str) -> Statement:
         if re.search("(Seq|Index|Only|Heap) Scan.* on landed_", name)
     )
     is_expensive = bool(nodes) and float(nodes[0][1]) > JIT_ABOVE_COST
+    is_expensive |= "Disabled: true" in text  # before version 18, such a node cost 10 billion
     return Statement(text, round(rows_read), is_expensive and "jit = 'off'" not in text)

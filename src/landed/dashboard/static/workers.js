@@ -49,9 +49,9 @@ async function confirmCancel(name) {
   const close = (label) => button(label, () => dialog.close(), { kind: "quiet" });
   const reason = reasonField();
   const send = button(`Cancel ${many(waiting, "call")}`, async () => {
-    const response = await postInPages("api/cancellations", { function: name, as_of: asOf, reason: required(reason) }, form);
+    const response = await postInPages("api/cancellations", { function: name, as_of: asOf, waiting, sent, reason: required(reason) }, form);
     if (response.status !== 200) throw new Error(response.title);
-    const skipped = response.skipped ? [h("p", {}, `Skipped ${many(response.skipped, "call")} that had started or may have been executed.`)] : [];
+    const skipped = response.skipped ? [h("p", {}, `Skipped ${many(response.skipped, "call")} that had started, had ended or may have been executed.`)] : [];
     form.replaceChildren(title(`Cancelled ${many(response.applied, "call")} of ${name}`), ...skipped, h("div", { class: "actions" }, close("Close")));
     form.querySelector("button").focus();
     announce(form.firstChild.textContent);

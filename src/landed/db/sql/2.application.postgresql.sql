@@ -282,6 +282,9 @@ $$;
 
 SELECT landed.landed_copy_grants('FUNCTION', 'landed.landed_claim', 'landed.landed_block');
 
+-- Its scan of a table with one row looks so expensive without sequential scans that each call would be compiled.
+ALTER FUNCTION landed.landed_take_position SET jit = off;
+
 -- The parameters and the result are those of version 1, so the function keeps its grants, and 0.1.0 can call it.
 CREATE OR REPLACE FUNCTION landed.landed_claim(requests jsonb, owner text, token uuid, now_us bigint)
 RETURNS TABLE (

@@ -665,7 +665,9 @@ def _supersede_older(db: AppConnection, newer: EffectView, delays: Delays) -> No
     These effects have the same order key and a lower version number. Any that may already have been
     executed get an immediate status check instead.
     """
-    for effect in views(db.conn, list(ordering.lock_older(db.conn, newer))):
+    versions = ordering.lock_older(db.conn, newer)
+    # Oldest first, or each cancellation would make its `done` calls wait for all the remaining effects.
+    for effect in sorted(views(db.conn, list(versions)), key=lambda e: versions[e.effect_id]):
         older = effect if effect.state is EffectState.SENDING else recheck(db, effect)
         # The done functions of another effect are found by their subscriptions.
         local_handlers = delays.done_handlers if older.function == newer.function else ()

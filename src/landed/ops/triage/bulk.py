@@ -55,8 +55,9 @@ class BulkAction:
     """The time and the id of each subject."""
     change: Callable[[AppConnection, list[UUID]], int]
     """Locks one page, changes the subjects that allow it, and returns their number."""
-    may_grow: bool
-    """Whether it covers a subject that was not committed when the others were counted."""
+    growth_max: float
+    """How many subjects may join those that were counted, or ``math.inf``."""
+    changed_message: str = CHANGED
 
     def read_progress(self, db: AppConnection) -> Progress:
         """Return how far the action has come, in any process."""
@@ -99,8 +100,8 @@ class BulkAction:
         rows = db.conn.execute(remaining.order_by(*self.subjects.c).limit(limit))
         subjects = [(at_us, id) for at_us, id in rows]
         beyond = max(count(db, remaining) - len(subjects), 0) if len(subjects) == limit else 0
-        if len(subjects) + beyond > progress.left and not self.may_grow:
-            raise ActionRejectedError(CHANGED)
+        if len(subjects) + beyond > progress.left + self.growth_max:
+            raise ActionRejectedError(self.changed_message)
         return subjects, beyond
 
     def _change_page(

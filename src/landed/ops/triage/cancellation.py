@@ -36,6 +36,12 @@ from landed.worker.store.subscriptions import display_name
 
 _UNSENT: Final = ("pending", "retry", "parked")
 _SENT: Final = ("sending", "unknown", "accepted")
+_CHANGED: Final = "More work has been committed than the preview showed. Review it again."
+_DEBOUNCED: Final = (
+    "{} is debounced, so a waiting job may also stand for a call that was made after the preview. "
+    "Pause it, or cancel single jobs in the activity list."
+)
+_IS_DEBOUNCED: Final = (task_rows.c.kind == "job") & task_rows.c.order_key.is_not(None)
 
 
 class Preview(Struct, frozen=True):
@@ -55,31 +61,42 @@ def preview(db: AppConnection, registry: Registry, name: str, as_of: int | None 
     """Count a function's work that was enqueued until the time ``as_of``, or until now.
 
     Raises:
-        ActionRejectedError: There is no function with this name.
+        ActionRejectedError: There is no function with this name, or it has debounced jobs.
     """
     as_of = db.now_us() if as_of is None else min(as_of, db.now_us())
     names, is_paused = _find_function(db, registry, name)
     waiting = bulk.count(db, select(_select_waiting(names, as_of)))
+    if db.conn.scalar(select(_select_tasks(names, as_of).where(_IS_DEBOUNCED).exists())):
+        raise ActionRejectedError(_DEBOUNCED.format(name))
     sent = bulk.count(db, _select_effects(names, _SENT, as_of))
     return Preview(name, as_of, waiting, sent, is_paused)
 
 
 def begin(
-    db: AppConnection, registry: Registry, action: Action, name: str, as_of: int | None
+    db: AppConnection,
+    registry: Registry,
+    action: Action,
+    name: str,
+    as_of: int | None,
+    count_max: int | None,
 ) -> bulk.BulkAction:
     """Record the cancellation of a preview's work, and return its pages for the caller to run.
 
-    A repeat with the same ``action.action_id`` keeps the first call's ``as_of``.
+    A repeat with the same ``action.action_id`` keeps the first call's ``as_of``. ``count_max`` is the sum of the
+    preview's counts. The time alone would also cover a transaction that was still open during the preview.
 
     Raises:
         ReasonMissingError: The action has no reason.
-        ActionRejectedError: There is no function with this name.
+        ActionRejectedError: ``preview`` rejects the function, or counts more than ``count_max``.
     """
     if len(action.reason.strip()) < WHY_CHARS_MIN:
         raise ReasonMissingError(REASON_MISSING)
 
     def work() -> tuple[Details, Details]:
-        return msgspec.to_builtins(preview(db, registry, name, as_of)), {}
+        found = preview(db, registry, name, as_of)
+        if count_max is not None and found.waiting + found.sent > count_max:
+            raise ActionRejectedError(_CHANGED)
+        return msgspec.to_builtins(found), {}
 
     result = perform(db, action, "function.cancel", f"function/{name}", work)
     seen = msgspec.convert(result.before, Preview)
@@ -89,7 +106,8 @@ def begin(
         start=bulk.Progress(left=seen.waiting),
         subjects=_select_waiting(names, seen.as_of),
         change=partial(_cancel_page, registry, action),
-        may_grow=True,  # an effect that was being sent may wait for a retry by now
+        growth_max=seen.sent,  # an effect that was being sent may wait for a retry by now
+        changed_message=_CHANGED,
     )
 
 
@@ -115,12 +133,15 @@ def _find_function(db: AppConnection, registry: Registry, name: str) -> tuple[li
 
 
 def _select_waiting(names: list[str], as_of: int) -> Subquery:
-    of_tasks = select(*task_rows.c["created_at", "task_id"]).where(
+    return union_all(_select_tasks(names, as_of), _select_effects(names, _UNSENT, as_of)).subquery()
+
+
+def _select_tasks(names: list[str], as_of: int) -> Select[Any]:
+    return select(*task_rows.c["created_at", "task_id"]).where(
         task_rows.c.kind.in_(("job", "handler", "done")),
         task_rows.c.function.in_(names),
         task_rows.c.created_at <= as_of,
     )
-    return union_all(of_tasks, _select_effects(names, _UNSENT, as_of)).subquery()
 
 
 def _select_effects(names: list[str], states: tuple[str, ...], as_of: int) -> Select[Any]:

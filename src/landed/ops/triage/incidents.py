@@ -847,11 +847,12 @@ def _progress(last: Decision | None, *, running: int, decided: int, size: int) -
     if last.action == "retry-first" and running < size:  # the others keep their buttons
         text = "Retrying the oldest one." if running else "The oldest one succeeded."
         return {"note": _FAILED_AGAIN if failed else {"text": text, "tone": "good"}}
+    if running and last.of > bulk.PAGE and decided < size:  # it may have been interrupted
+        text = f"Retrying {running:,}. The other {size - decided:,} have not been retried yet."
+        return {"note": {"text": text, "tone": "bad"}}
     if running:
         total = max(last.of, decided)
-        # The later pages of a large incident may not have been retried yet.
-        done = max(total - size, 0) if last.of > bulk.PAGE else total - decided
-        return {"progress": {"done": done, "of": total, "failed": failed}}
+        return {"progress": {"done": total - decided, "of": total, "failed": failed}}
     return {"note": _FAILED_AGAIN} if failed else {}
 
 

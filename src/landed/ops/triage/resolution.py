@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import inspect
 import json
+import math
 from collections import defaultdict
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
@@ -279,7 +280,7 @@ class PagedResolution:
             start=rest.start,
             subjects=_select_positions(self._id, rest.until_us).subquery(),
             change=change,
-            may_grow=covers_unseen(rest.subject_kind, rest.verb),
+            growth_max=math.inf if covers_unseen(rest.subject_kind, rest.verb) else 0,
         )
 
     def format_result(self, db: AppConnection, progress: bulk.Progress) -> Json:
