@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+import random
 import re
 import shlex
 import sqlite3
@@ -307,6 +308,28 @@ async def test_cancel_calls_the_done_functions_of_ordered_effects_in_order(app_d
         bank.add(bank.charge, [8])
         await bank.work()
         assert (bank.charged(), [int(result.key) for result in bank.results]) == ([8], [*ORDERS, 8])
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", range(3))
+async def test_cancelling_out_of_turn_changes_few_rows_and_keeps_the_order_of_done(app_db, seed):
+    rng = random.Random(seed)
+    unfinished = rng.sample(range(12), 12)
+    by_operator = sorted(rng.sample(range(12), 6))  # the application's `cancel` calls no `done`
+    async with Bank(app_db, order_by="{revision}") as bank:
+        bank.add(bank.charge, range(12))
+        ids = dict(app_db.rows(select(effects.c.effect_key, effects.c.effect_id)))
+        while unfinished:
+            order, rows_before = unfinished.pop(), app_db.count(tasks)
+            if order in by_operator:
+                await bank.post("activity", action="cancel", ids=[str(ids[str(order)])])
+            else:
+                with bank.sessions.begin() as db:
+                    assert bank.charge.cancel(db, str(order))
+            assert app_db.count(tasks) <= rows_before + 1
+            await bank.landed.worker(queues=["handle"]).run_until_idle()
+            expected = [order for order in by_operator if order < min(unfinished, default=12)]
+            assert [int(result.key) for result in bank.results] == expected
 
 
 @pytest.mark.parametrize("doubt", [{"first_unknown_attempt": 1}, {"is_contradicted": True}])

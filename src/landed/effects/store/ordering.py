@@ -17,6 +17,7 @@ from sqlalchemy import (
     and_,
     any_,
     cast,
+    delete,
     exists,
     func,
     literal_column,
@@ -88,28 +89,30 @@ def done_domain(effect: EffectView) -> str:
 
 
 def hold_done_tasks(db: AppConnection, finished: Sequence[EffectView]) -> None:
-    """Make the ``done`` tasks of finished effects wait until the older effects have finished."""
+    """Make the ``done`` tasks of finished effects wait until the older effects have finished.
+
+    Only the newest of those gets a placeholder. If it finishes out of turn, ``wake_successors`` passes that on.
+    """
     ordered = {effect.effect_id: effect for effect in finished if effect.order_key is not None}
-    ids = _WITH_OLDER.execute(db, ids=list(ordered)).scalars() if ordered else ()
-    # The newest effect of an order key waits for all that the others wait for.
-    newest = {
-        (effect.api, effect.order_domain, effect.order_key): effect
-        for effect in map(ordered.__getitem__, ids)
-    }
-    for (*_, key), effect in newest.items():
-        older = lock_older(db.conn, effect).items()
+    rows: Sequence[Any] = _WITH_OLDER.execute(db, ids=list(ordered)).all() if ordered else ()
+    by_previous = {previous_id: ordered[id] for id, previous_id in rows}
+    for effect in by_previous.values():
+        key = effect.order_key
+        older = lock_older(db.conn, effect, limit=1).items()
         claims.put(
             db, [claims.placeholder(id, done_domain(effect), str(key), seq) for id, seq in older]
         )
 
 
-def _build_with_older(parts: StatementParts) -> Select[Any]:
+def _build_with_older(parts: StatementParts) -> Select[*tuple[Any, ...]]:
     own = effects.alias("own").c
-    older = select(effects.c.version).where(
+    older = select(effects.c.effect_id).where(
         _is_open_in_order_of(own), effects.c.version < own.version
     )
     previous = older.order_by(effects.c.version.desc()).limit(_ONE).scalar_subquery()
-    query = select(own.effect_id).where(parts.among(own.effect_id, "ids"), previous.is_not(None))
+    query = select(own.effect_id, previous).where(
+        parts.among(own.effect_id, "ids"), previous.is_not(None)
+    )
     return query.order_by(own.version)
 
 
@@ -128,7 +131,10 @@ def hold_later_done_tasks(db: AppConnection, effect: EffectView) -> None:
 def wake_successors(db: AppConnection, finished: Sequence[EffectView]) -> None:
     """Let the effects and ``done`` tasks continue that waited for these finished effects."""
     ordered = [effect for effect in finished if effect.order_key is not None]
-    claims.drop(db.conn, *(claims.placeholder_id(effect.effect_id) for effect in ordered))
+    by_placeholder = {claims.placeholder_id(effect.effect_id): effect for effect in ordered}
+    if ordered:
+        dropped_ids = _DROP_PLACEHOLDERS.execute(db, ids=list(by_placeholder)).scalars().all()
+        hold_done_tasks(db, [by_placeholder[id] for id in dropped_ids])
     groups = defaultdict(list)
     for effect in ordered:
         # Its own policy does not matter, because a later release may have removed latest_wins.
@@ -156,6 +162,11 @@ def _build_wake(parts: StatementParts) -> Update:
     return update(tasks).where(is_next, is_waiting).values(ready_at=parts.now)
 
 
+_DROP_PLACEHOLDERS: Final = Prepared(
+    lambda parts: (
+        delete(tasks).where(parts.among(tasks.c.task_id, "ids")).returning(tasks.c.task_id)
+    )
+)
 _WAKE: Final = Prepared(_build_wake, attempts=TEXT, lookups=TEXT)
 
 

@@ -666,7 +666,7 @@ def _supersede_older(db: AppConnection, newer: EffectView, delays: Delays) -> No
     executed get an immediate status check instead.
     """
     versions = ordering.lock_older(db.conn, newer)
-    # Oldest first, or each cancellation would make its `done` calls wait for all the remaining effects.
+    # Oldest first, so that no `done` call needs a placeholder.
     for effect in sorted(views(db.conn, list(versions)), key=lambda e: versions[e.effect_id]):
         older = effect if effect.state is EffectState.SENDING else recheck(db, effect)
         # The done functions of another effect are found by their subscriptions.
