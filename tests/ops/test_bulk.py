@@ -272,9 +272,8 @@ async def test_cancel_covers_the_work_of_its_preview_in_pages(app_db, command, n
     assert app_db.rows(record) == [("ann", f"function/{name}", "mistake")]
 
 
-@on_postgres
 @pytest.mark.slow
-async def test_cancel_refuses_work_that_was_committed_after_its_preview(app_db, command):
+async def test_cancel_spares_work_that_was_committed_after_its_preview(app_db, command):
     async with Bank(app_db) as bank:
         bank.add(bank.expire, [0])
         with bank.sessions.begin() as db:
@@ -282,9 +281,10 @@ async def test_cancel_refuses_work_that_was_committed_after_its_preview(app_db, 
             _, printed = await command(bank, "cancel function expire")
             preview = (await bank.http("GET", "/api/cancellations?function=expire")).json()
         line = printed.partition("run: landed")[2].replace("…", "mistake")
-        assert "Review it again" in (await command(bank, line))[1]
-        assert (await bank.post("cancellations", **preview))[0] == 409
-        assert app_db.count(tasks) == 2
+        await command(bank, line)
+        await bank.post("cancellations", **preview)
+        await bank.work()
+        assert sorted(bank.notes()) == (["0", "1"] if app_db.dialect == "sqlite" else ["1"])
 
 
 @on_sqlite
@@ -296,7 +296,9 @@ async def test_cancel_refuses_debounced_jobs_because_later_calls_join_them(app_d
 
     async with bank:
         bank.add(reindex, [0])
-        _, out = await command(bank, "cancel function reindex --yes --reason mistake")
+        _, out = await command(
+            bank, f"cancel function reindex --as-of {10**17} --yes --reason mistake"
+        )
         assert ("is debounced" in out, app_db.count(tasks)) == (True, 1)
 
 

@@ -49,7 +49,7 @@ def function(
 
     This covers all tenants, and includes delayed and failed work. It cannot be undone, and needs --reason. An
     effect's `done` functions are called. Running work and effects that may have been executed are left as they are.
-    A debounced job cannot be cancelled in this way.
+    A debounced job has no preview, because later calls join its waiting ones.
 
     Pause the function first, or workers keep starting its work. You can interrupt this command and run it again.
 
@@ -79,6 +79,8 @@ def _format_preview(preview: Preview) -> CommandResult:
     lines = [f"Waiting calls of {name}: {preview.waiting:,}"]
     if preview.sent:
         lines.append(f"Not cancelled, because they may have been executed: {preview.sent:,} more")
+    if preview.newer:
+        lines.append(f"Left out, because they are too recent: {preview.newer:,} more")
     if preview.waiting:
         if not preview.is_paused:
             lines.append("It is not paused, so workers keep starting its work. See `landed pause`.")

@@ -217,7 +217,7 @@ class Operator:
         states = {item["id"]: item["state"] for item in await self.activity()}
         cancelled = [item for item in offered if states[item["id"]] == "cancelled"]
         missed = [item for item in offered if item["function"] == name and item not in cancelled]
-        if missed or response.get("applied") != len(cancelled):
+        if len(missed) > preview.get("newer", 0) or response.get("applied") != len(cancelled):
             self._history.fail("offered_action_works", f"cancel {name}: {response} {missed}")
         for item in cancelled:
             self._history.record_stored(ACTIONS["cancel"], item["work"], action="cancel")

@@ -43,7 +43,7 @@ function confirmChange({ kind, name }, action, label) {
 
 /** Show how much work of a function waits, ask for a reason, then cancel that work. */
 async function confirmCancel(name) {
-  const { waiting, sent, as_of: asOf, is_paused: isPaused } = await get(`api/cancellations?function=${encodeURIComponent(name)}`);
+  const { waiting, sent, newer, as_of: asOf, is_paused: isPaused } = await get(`api/cancellations?function=${encodeURIComponent(name)}`);
   const dialog = $("confirm");
   const title = (text) => h("h2", { id: "confirm-title" }, h("b", {}, text));
   const close = (label) => button(label, () => dialog.close(), { kind: "quiet" });
@@ -61,6 +61,7 @@ async function confirmCancel(name) {
     title(waiting ? `Cancel ${many(waiting, "waiting call")} of ${name}?` : `${name} has no waiting calls`),
     waiting > 0 && h("p", {}, NOTES.cancel),
     sent > 0 && h("p", {}, `${many(sent, "call")} may have been executed, and will not be cancelled.`),
+    newer > 0 && h("p", {}, `This leaves out ${many(newer, "recent call")}. Repeat it later to cancel more.`),
     waiting > 0 && !isPaused && h("p", { class: "bad" }, "It is not paused, so workers keep starting its work."),
     waiting > 0 && h("label", {}, "Reason", reason),
     h("div", { class: "actions" }, waiting > 0 && send, close("Back")));

@@ -88,12 +88,26 @@ def done_domain(effect: EffectView) -> str:
     return f"done:{effect.api}"
 
 
-def hold_done_tasks(db: AppConnection, finished: Sequence[EffectView]) -> None:
-    """Make the ``done`` tasks of finished effects wait until the older effects have finished.
+def hold_done_tasks(
+    db: AppConnection, finished: Sequence[EffectView], ids_with_done: set[UUID]
+) -> None:
+    """Make ``done`` tasks wait for the effects that are older than these finished ones, instead of for these.
 
-    Only the newest of those gets a placeholder. If it finishes out of turn, ``wake_successors`` passes that on.
+    Only the newest older effect gets a placeholder. It passes that on if it finishes out of turn too.
     """
-    ordered = {effect.effect_id: effect for effect in finished if effect.order_key is not None}
+    by_placeholder = {
+        claims.placeholder_id(effect.effect_id): effect
+        for effect in finished
+        if effect.order_key is not None
+    }
+    if not by_placeholder:
+        return
+    dropped_ids = set(_DROP_PLACEHOLDERS.execute(db, ids=list(by_placeholder)).scalars())
+    ordered = {
+        effect.effect_id: effect
+        for id, effect in by_placeholder.items()
+        if id in dropped_ids or effect.effect_id in ids_with_done
+    }
     rows: Sequence[Any] = _WITH_OLDER.execute(db, ids=list(ordered)).all() if ordered else ()
     by_previous = {previous_id: ordered[id] for id, previous_id in rows}
     for effect in by_previous.values():
@@ -120,7 +134,7 @@ _WITH_OLDER: Final = Prepared(_build_with_older)
 
 
 def hold_later_done_tasks(db: AppConnection, effect: EffectView) -> None:
-    """Make the ``done`` tasks of newer effects wait until ``wake_successors`` is called for this one."""
+    """Make the ``done`` tasks of newer effects wait until ``hold_done_tasks`` is called for this one."""
     if effect.order_key is not None and effect.version is not None:
         domain = done_domain(effect)
         claims.put(
@@ -129,12 +143,8 @@ def hold_later_done_tasks(db: AppConnection, effect: EffectView) -> None:
 
 
 def wake_successors(db: AppConnection, finished: Sequence[EffectView]) -> None:
-    """Let the effects and ``done`` tasks continue that waited for these finished effects."""
+    """Let the effects continue that waited for these finished effects."""
     ordered = [effect for effect in finished if effect.order_key is not None]
-    by_placeholder = {claims.placeholder_id(effect.effect_id): effect for effect in ordered}
-    if ordered:
-        dropped_ids = _DROP_PLACEHOLDERS.execute(db, ids=list(by_placeholder)).scalars().all()
-        hold_done_tasks(db, [by_placeholder[id] for id in dropped_ids])
     groups = defaultdict(list)
     for effect in ordered:
         # Its own policy does not matter, because a later release may have removed latest_wins.

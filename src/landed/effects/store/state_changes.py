@@ -222,9 +222,7 @@ def _finish(
             done_tasks += [_done_task(effect, handler) for handler in handlers]
     ids_with_done = {task.cause_id for task in done_tasks if task.cause_id is not None}
     finished = [effect for effect, *_ in ended]
-    ordering.hold_done_tasks(
-        db, [effect for effect in finished if effect.effect_id in ids_with_done]
-    )
+    ordering.hold_done_tasks(db, finished, ids_with_done)
     ids = [effect.effect_id for effect in finished]
     tasks.add(db, done_tasks, claims.drop_step(ids))
     ordering.wake_successors(db, finished)

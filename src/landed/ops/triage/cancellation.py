@@ -11,10 +11,10 @@ from uuid import UUID
 
 import msgspec
 from msgspec import Struct
-from sqlalchemy import Select, Subquery, select, union_all
+from sqlalchemy import Select, Subquery, select, text, union_all
 
 from landed._internal.task_errors import ActionRejectedError
-from landed.db.connection import AppConnection
+from landed.db.connection import AppConnection, is_postgres
 from landed.db.tables import effects
 from landed.db.tables import tasks as task_rows
 from landed.effects.store import records
@@ -39,9 +39,15 @@ _SENT: Final = ("sending", "unknown", "accepted")
 _CHANGED: Final = "More work has been committed than the preview showed. Review it again."
 _DEBOUNCED: Final = (
     "{} is debounced, so a waiting job may also stand for a call that was made after the preview. "
-    "Pause it, or cancel single jobs in the activity list."
+    "To cancel such calls too, run `landed cancel function` with --yes and without --as-of."
 )
-_IS_DEBOUNCED: Final = (task_rows.c.kind == "job") & task_rows.c.order_key.is_not(None)
+_IS_DEBOUNCED: Final = (task_rows.c.kind == "job") & task_rows.c.order_domain.is_not(None)
+_OLDEST_WRITER_US: Final = text("""
+SELECT (extract(epoch FROM pg_catalog.statement_timestamp() - min(a.xact_start)) * 1000000)::bigint
+FROM pg_catalog.pg_locks l JOIN pg_catalog.pg_stat_activity a ON a.pid = l.pid AND a.datid = l.database
+WHERE l.relation IN ('landed.landed_tasks'::regclass, 'landed.landed_effects'::regclass)
+  AND l.mode = 'RowExclusiveLock' AND a.datname = pg_catalog.current_database()
+""")
 
 
 class Preview(Struct, frozen=True):
@@ -55,6 +61,8 @@ class Preview(Struct, frozen=True):
     sent: int
     """The effects that are being sent or have no known outcome."""
     is_paused: bool
+    newer: int = 0
+    """The waiting work that was enqueued after ``as_of``, and is left out."""
 
 
 def preview(db: AppConnection, registry: Registry, name: str, as_of: int | None = None) -> Preview:
@@ -63,11 +71,23 @@ def preview(db: AppConnection, registry: Registry, name: str, as_of: int | None 
     Raises:
         ActionRejectedError: There is no function with this name, or it has debounced jobs.
     """
-    as_of = db.now_us() if as_of is None else min(as_of, db.now_us())
+    now_us = db.now_us()
+    if as_of is None:
+        # An open transaction may still commit work with an earlier time, which this count would miss.
+        open_for_us = db.conn.scalar(_OLDEST_WRITER_US) if is_postgres(db.conn.dialect) else None
+        as_of = now_us - max(open_for_us or 0, 0)
+    found = _count(db, registry, name, min(as_of, now_us))
+    names, _ = _find_function(db, registry, name)
+    if db.conn.scalar(select(_select_tasks(names, found.as_of).where(_IS_DEBOUNCED).exists())):
+        raise ActionRejectedError(_DEBOUNCED.format(name))
+    waiting = _select_waiting(names, now_us)
+    newer = bulk.count(db, select(waiting).where(waiting.c.created_at > found.as_of))
+    return msgspec.structs.replace(found, newer=newer)
+
+
+def _count(db: AppConnection, registry: Registry, name: str, as_of: int) -> Preview:
     names, is_paused = _find_function(db, registry, name)
     waiting = bulk.count(db, select(_select_waiting(names, as_of)))
-    if db.conn.scalar(select(_select_tasks(names, as_of).where(_IS_DEBOUNCED).exists())):
-        raise ActionRejectedError(_DEBOUNCED.format(name))
     sent = bulk.count(db, _select_effects(names, _SENT, as_of))
     return Preview(name, as_of, waiting, sent, is_paused)
 
@@ -83,7 +103,7 @@ def begin(
     """Record the cancellation of a preview's work, and return its pages for the caller to run.
 
     A repeat with the same ``action.action_id`` keeps the first call's ``as_of``. ``count_max`` is the sum of the
-    preview's counts. The time alone would also cover a transaction that was still open during the preview.
+    preview's counts. It guards against an open transaction that the preview could not see, as on SQLite.
 
     Raises:
         ReasonMissingError: The action has no reason.
@@ -93,7 +113,10 @@ def begin(
         raise ReasonMissingError(REASON_MISSING)
 
     def work() -> tuple[Details, Details]:
-        found = preview(db, registry, name, as_of)
+        if as_of is None:  # there was no preview
+            found = _count(db, registry, name, db.now_us())
+        else:
+            found = preview(db, registry, name, as_of)
         if count_max is not None and found.waiting + found.sent > count_max:
             raise ActionRejectedError(_CHANGED)
         return msgspec.to_builtins(found), {}
