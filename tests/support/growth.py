@@ -81,6 +81,8 @@ class Cost(NamedTuple):
 def measure(run: Callable[[Any], object], given: Any) -> Cost:
     """Return the cost of one call, on all threads. Other processes do not add to it."""
     gc.disable()  # a collection would be charged to whichever call triggers it
+    # CPython reuses up to 2,000 freed pairs, which would hide most of a small input from tracemalloc.
+    _freed_pairs = [(n, n) for n in range(2000)]
     tracemalloc.start()
     try:
         started_s = time.process_time()
