@@ -620,6 +620,7 @@ async def test_a_copy_in_the_same_cluster_blocks_sending_before_the_next_check(d
         await shop.order("a")
         runtime = shop.landed.runtime
         assert not await runtime.database.read(lineage.is_sending_blocked)
+        runtime.notifier.close()  # a late notification would connect again, and prevent the copy
         for statement in (
             "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = '{0}'",
             'CREATE DATABASE "{0}_copy" TEMPLATE "{0}"',
