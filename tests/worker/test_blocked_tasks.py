@@ -178,6 +178,18 @@ async def test_one_run_of_a_worker_consumes_all_changes(app_db, stock):
     assert app_db.count(order_changes) == 0
 
 
+@pytest.mark.slow
+async def test_a_stop_ends_one_run_of_a_worker_before_it_has_marked_all_tasks(app_db, stock):
+    stock.publish(["down"] * 3500)
+    with app_db.engine.begin() as conn:
+        conn.execute(update(tasks).values(is_blocked=False))
+        conn.execute(update(tasks).where(tasks.c.order_seq == 1).values(ready_at=None))
+    worker = stock.landed.worker(queues=["publish"])
+    worker.stop()
+    await worker.run_until_idle()
+    assert 0 < app_db.count(tasks, tasks.c.is_blocked) < 2000
+
+
 @on_postgres
 async def test_housekeeping_consumes_the_changes_of_a_queue_that_no_worker_serves(app_db, stock):
     stock.publish(["up", "up"])

@@ -133,6 +133,7 @@ class QueueRunner(ABC, Generic[T]):
         self._has_missed_claim = False
         """Whether the dispatcher was woken, perhaps for a new task, while this runner was loading."""
         self._is_isolated = False
+        self._has_more = False
         self._backlog: set[str] | None = set()
         """The functions that may have more due tasks than the last claim took. ``None`` means any."""
 
@@ -242,8 +243,7 @@ class QueueRunner(ABC, Generic[T]):
             request = replace(request, limit=min(limit, request.limit))
         request = await self._tenant_turns.plan(self.database, request)
         claimed = await _claim(self.database, {self.name: request}, self.owner)
-        while claimed.has_more and not claimed.claims:
-            claimed = await _claim(self.database, {self.name: request}, self.owner)
+        self._has_more = claimed.has_more
         if self._set_paused(claimed.paused) and not claimed.claims:
             return await self.take(limit)
         ordered_claims = self._tenant_turns.record(request, claimed.claims)
@@ -251,7 +251,11 @@ class QueueRunner(ABC, Generic[T]):
         return await self._load(runnable_claims)
 
     async def run_once(self) -> int:
-        """Take one batch of due tasks from the queue, run them, and return how many there were."""
+        """Take one batch of due tasks from the queue, run them, and return how many there were.
+
+        The result is at least 1 while claims catch up on blocked tasks, so that the caller repeats the call.
+        """
+        self._has_more = False
         if self.database.is_shared_connection:
             # Anything beside a task would open its savepoint inside one of the task's own.
             items = await self.take()
@@ -264,7 +268,7 @@ class QueueRunner(ABC, Generic[T]):
         if self._abandoned:
             with suppress(StorageError):  # the next call tries again
                 await self._release_abandoned()
-        return sum(len(self.claims_of(item)) for item in items)
+        return sum(len(self.claims_of(item)) for item in items) or int(self._has_more)
 
     async def release(self, claims: Sequence[Claim]) -> None:
         """Put claimed tasks that have not started back in the queue."""
