@@ -154,6 +154,7 @@ def test_every_tool_gives_the_schema_and_the_grants_of_a_new_database(
     [
         (SMALL, "SELECT FROM landed.landed_tasks", "could not lock"),
         (LARGE, "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ; SELECT 1", "cannot build"),
+        (SMALL, f"SELECT pg_advisory_xact_lock({upgrades._TURN})", "has not finished"),
     ],
 )
 def test_a_blocked_migration_names_the_process_and_can_be_repeated(

@@ -26,6 +26,12 @@ _LOG: Final = logging.getLogger("landed")
 """Progress is logged as a warning, which Python shows by default. A start would otherwise seem to hang."""
 _TURN: Final = 0x6C64_7570_6772_6164
 """An advisory lock. It is not the one for creating tables, for which processes wait with a snapshot."""
+_TURN_HOLDER: Final = """
+SELECT l.pid, EXISTS (SELECT FROM pg_catalog.pg_stat_progress_create_index WHERE datid = d.oid) AS is_building
+FROM pg_catalog.pg_locks l JOIN pg_catalog.pg_database d ON d.oid = l.database
+WHERE d.datname = pg_catalog.current_database() AND l.locktype = 'advisory' AND l.granted
+  AND (l.classid::bigint << 32 | l.objid::bigint) = :turn
+"""
 _PAUSE: Final = "SELECT pg_catalog.pg_sleep(0.1)"
 _TIMEOUT_S: Final = """SELECT extract(epoch FROM
   coalesce(nullif(pg_catalog.current_setting('landed.migration_timeout', true), ''), '60 s')::interval)"""
@@ -59,18 +65,18 @@ def upgrade(engine: Engine, version: int, *, role: str | None = None) -> None:
     This opens two connections outside the engine's pool, which switch to ``role`` if it is given.
 
     Raises:
-        StorageError: A long transaction prevents the build of an index.
+        StorageError: A long transaction prevents the build of an index, or another upgrade is stuck.
         DBAPIError: A statement failed, or a table could not be locked.
     """
     with _connect(engine, role) as conn:
-        _take_turn(conn)
+        timeout_s = float(conn.scalar(text(_TIMEOUT_S)))
+        _take_turn(conn, timeout_s)
         stored = "SELECT max(version) FROM landed.landed_migrations WHERE tables = 'core'"
         if conn.scalar(text(stored)) >= version:
             return
         _LOG.warning("Upgrading Landed's tables to schema version %d.", version)
         script = "postgresql", "application", version
         is_large = conn.scalar(text(f"SELECT {scripts.is_large_sql(*script) or 'false'}"))
-        timeout_s = float(conn.scalar(text(_TIMEOUT_S)))
         # This transaction keeps the turn. A pooler would lose track of a lock of the session.
         execute_all(conn, ["SET LOCAL idle_in_transaction_session_timeout = 0"])
         with _connect(engine, role) as builder:
@@ -119,12 +125,21 @@ def _connect(engine: Engine, role: str | None) -> Iterator[Connection]:
         yield conn
 
 
-def _take_turn(conn: Connection) -> None:
-    is_reported = False
+def _take_turn(conn: Connection, timeout_s: float) -> None:
+    """Wait for another process's upgrade, for as long as it builds indexes or may still get its locks."""
+    until_s = None
     while not conn.scalar(text(f"SELECT pg_catalog.pg_try_advisory_xact_lock({_TURN})")):
-        if not is_reported:
+        if until_s is None:
             _LOG.warning("Waiting for another process, which is upgrading Landed's tables.")
-            is_reported = True
+        holder = conn.execute(text(_TURN_HOLDER), {"turn": _TURN}).first()
+        if until_s is None or holder is None or holder.is_building:
+            # It waits once for older transactions, and once for its lock.
+            until_s = time.monotonic() + 2 * timeout_s
+        elif time.monotonic() >= until_s:
+            raise StorageError(
+                "Another process has begun to upgrade Landed's tables, and has not finished. Blocking "
+                f"process id: {holder.pid}. The previous release keeps working. Migrate again when it has ended."
+            )
         execute_all(conn, [_PAUSE])
         conn.rollback()
 
