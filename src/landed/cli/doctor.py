@@ -207,14 +207,9 @@ def _find_weak_settings(conn: Connection) -> list[str]:
 
 
 def _is_behind_pooler(conn: Connection) -> bool:
-    """Return whether a pooler is in between. It reports a process id that is not the server's."""
-    if conn.dialect.name != "postgresql":
-        return False
-    driver: Any = conn.connection.driver_connection
-    reported_pid = (
-        driver.get_server_pid() if conn.dialect.driver == "asyncpg" else driver.info.backend_pid
-    )
-    return bool(conn.exec_driver_sql("SELECT pg_catalog.pg_backend_pid()").scalar() != reported_pid)
+    from landed.db.connection import is_behind_pooler, is_postgres
+
+    return is_postgres(conn.dialect) and is_behind_pooler(conn.connection.dbapi_connection)
 
 
 def _advise_on_pooler(app: Landed) -> list[str]:

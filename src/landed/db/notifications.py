@@ -17,6 +17,7 @@ from typing import Any, Final
 from sqlalchemy import Engine
 from sqlalchemy.util import await_only
 
+from landed.db.connection import is_behind_pooler
 from landed.db.database import Database
 from landed.db.deadlines import Deadline, server_of
 from landed.db.engines import run_sync
@@ -118,8 +119,8 @@ class Notifier:
                 raise
 
 
-def _execute(connection: Any, statement: str, *, autocommit: bool = False) -> Any:
-    """Run and commit one statement, and return its first value.
+def _execute(connection: Any, statement: str, *, autocommit: bool = False) -> None:
+    """Run and commit one statement.
 
     Pass ``autocommit`` only for a direct connection. See ``NEEDS_TRANSACTION``.
     """
@@ -128,10 +129,8 @@ def _execute(connection: Any, statement: str, *, autocommit: bool = False) -> An
     connection.autocommit = autocommit
     with closing(connection.cursor()) as cursor:
         cursor.execute(statement)
-        value = cursor.fetchone()[0] if cursor.description else None
     connection.commit()
     connection.autocommit = was_autocommit
-    return value
 
 
 @contextmanager
@@ -214,10 +213,11 @@ class _Listener:
             is_asyncpg = engine.dialect.driver == "asyncpg"
             with ExitStack() as stack:
                 stack.callback(engine.dialect.do_terminate, connection)
-                reported_pid = driver.get_server_pid() if is_asyncpg else driver.info.backend_pid
-                if _execute(connection, "SELECT pg_catalog.pg_backend_pid()") != reported_pid:
-                    # A pooler invents the process id. LISTEN would stay on a server connection that
-                    # other clients use, and their drivers would collect notifications without limit.
+                is_pooled = is_behind_pooler(connection)
+                connection.commit()
+                if is_pooled:
+                    # LISTEN would stay on a server connection that other clients use, and their
+                    # drivers would collect notifications without limit.
                     return None
                 if is_asyncpg:
                     await_only(
