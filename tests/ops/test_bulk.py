@@ -17,6 +17,7 @@ from sqlalchemy import Engine, event, func, select, update
 from sqlalchemy.orm import Session
 
 from landed.dashboard import activity
+from landed.db.tables import order_changes
 from landed.ops import releases
 from landed.ops.data import erasure
 from landed.ops.triage import bulk
@@ -482,3 +483,16 @@ async def test_a_repeated_erasure_finds_what_matched_only_through_an_erased_caus
         assert shop.columns_with(test_erasure.ANN)
         assert (await command(shop, "erase evt_1 --names --yes"))[0] == 0
         assert shop.columns_with(test_erasure.ANN) == set()
+
+
+@on_postgres
+@pytest.mark.slow
+async def test_an_erasure_of_names_removes_the_order_key_that_a_cancelled_task_left(
+    app_db, command
+):
+    async with Bank(app_db, order_by="{order}") as bank:
+        bank.add(bank.charge, [4711])
+        await command(bank, "cancel function charge --yes --reason mistake")
+        assert app_db.count(order_changes) > 0
+        await command(bank, "erase 4711 --names --yes")
+        assert app_db.count(order_changes) == 0
