@@ -80,7 +80,10 @@ def _format_preview(preview: Preview) -> CommandResult:
     if preview.sent:
         lines.append(f"Not cancelled, because they may have been executed: {preview.sent:,} more")
     if preview.newer:
-        lines.append(f"Left out, because they are too recent: {preview.newer:,} more")
+        lines.append(
+            f"Left out, because they are too recent: {preview.newer:,} more. A preview ends where the oldest open "
+            "transaction that has enqueued work began. Repeat it later, or pass --yes without --as-of to cancel all."
+        )
     if preview.waiting:
         if not preview.is_paused:
             lines.append("It is not paused, so workers keep starting its work. See `landed pause`.")

@@ -58,10 +58,10 @@ async function confirmCancel(name) {
     await refresh();
   }, { kind: "main" });
   const form = h("form", { submit: (event) => { event.preventDefault(); send.focus(); } },
-    title(waiting ? `Cancel ${many(waiting, "waiting call")} of ${name}?` : `${name} has no waiting calls`),
+    title(waiting ? `Cancel ${many(waiting, "waiting call")} of ${name}?` : `${name} has no waiting calls${newer ? " that can be cancelled yet" : ""}`),
     waiting > 0 && h("p", {}, NOTES.cancel),
     sent > 0 && h("p", {}, `${many(sent, "call")} may have been executed, and will not be cancelled.`),
-    newer > 0 && h("p", {}, `This leaves out ${many(newer, "recent call")}. Repeat it later to cancel more.`),
+    newer > 0 && h("p", {}, `This leaves out ${many(newer, "recent call")}, because an older transaction that has enqueued work is still open. Repeat it later to cancel more.`),
     waiting > 0 && !isPaused && h("p", { class: "bad" }, "It is not paused, so workers keep starting its work."),
     waiting > 0 && h("label", {}, "Reason", reason),
     h("div", { class: "actions" }, waiting > 0 && send, close("Back")));
