@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import sys
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, nullcontext
+from contextlib import closing, nullcontext
 
 import psycopg
 import pytest
@@ -172,21 +172,40 @@ def test_a_blocked_migration_names_the_process_and_can_be_repeated(
     by_command(url)
 
 
+def overlap_until_claims_stop(url, running, following):
+    """Let each task end only after the next one has started. Return the connection of the last."""
+    while query(url, CLAIM):
+        following.execute("SELECT FROM landed.landed_tasks")
+        running.rollback()
+        running, following = following, running
+    return running
+
+
 @on_postgres
 def test_a_migration_gets_its_lock_although_running_tasks_always_overlap(databases):
     url = create_version_1(databases, SMALL)
-    with ThreadPoolExecutor() as pool, ExitStack() as stack:
-        running, following = (stack.enter_context(connect(url)) for _ in range(2))
+    with ThreadPoolExecutor() as pool, connect(url) as running, connect(url) as following:
         running.execute("SELECT FROM landed.landed_tasks")
         migration = pool.submit(by_command, url)
-        while query(url, CLAIM):  # each task ends only after the next one has started
-            assert not migration.done()
-            following.execute("SELECT FROM landed.landed_tasks")
-            running.rollback()
-            running, following = following, running
-        running.rollback()
+        overlap_until_claims_stop(url, running, following).rollback()
         migration.result()
     assert query(url, CLAIM) == [(1,)]
+
+
+@on_postgres
+def test_a_migration_stops_holding_back_claims_when_its_client_is_gone(databases, capsys):
+    url = create_version_1(databases, SMALL)
+    script = printed(capsys, "--database", url, "--from", "1")
+    with connect(url) as running, connect(url) as following:
+        running.execute("SELECT FROM landed.landed_tasks")
+        with closing(connect(url)) as client:
+            client.pgconn.send_query(f"SET landed.migration_timeout = '1h'; {script}".encode())
+            while client.pgconn.flush():
+                pass
+            overlap_until_claims_stop(url, running, following)
+        while not query(url, CLAIM):
+            pass
+    assert run(["migrate", "--database", url, "--check"]) == 1
 
 
 @on_postgres

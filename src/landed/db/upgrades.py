@@ -10,7 +10,7 @@ from __future__ import annotations
 import logging
 import time
 from collections.abc import Iterable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from functools import partial
 from typing import Any, Final
 
@@ -90,6 +90,8 @@ def upgrade(engine: Engine, version: int, *, role: str | None = None) -> None:
                         "Building the index %s. The application keeps working.", phase.index_name
                     )
                     _build_index(builder, phase.statements, timeout_s)
+        with suppress(DBAPIError):  # a pooler may have closed this idle connection
+            conn.rollback()
 
 
 def can_upgrade_beside(conn: Connection) -> bool:

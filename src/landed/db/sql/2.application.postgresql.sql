@@ -30,6 +30,14 @@ DECLARE
   is_deadlocked boolean;
   blockers text[] := '{}';
 BEGIN
+  -- Autovacuum gives way only to a request that waits for deadlock_timeout. This one blocks no reads or writes.
+  BEGIN
+    PERFORM set_config(
+      'lock_timeout', (1000 * extract(epoch FROM least(patience, current_setting('deadlock_timeout')::interval)) + 1000)::int::text, true
+    );
+    EXECUTE format('LOCK %s IN SHARE UPDATE EXCLUSIVE MODE', array_to_string(tables, ', '));
+  EXCEPTION WHEN lock_not_available OR deadlock_detected THEN
+  END;
   LOOP
     SELECT array_agg(l.virtualtransaction), coalesce(
       string_agg(DISTINCT l.pid::text, ', ') FILTER (WHERE l.virtualtransaction = ANY (blockers)),
@@ -70,6 +78,8 @@ BEGIN
       END IF;
       wait_ms := least(2 * wait_ms, 800);
     END IF;
+    -- Sending this fails if the client is gone, which ends the transaction and lets claims continue.
+    RAISE INFO 'Waiting for a lock. Blocking process ids: %', pids;
     PERFORM pg_sleep(wait_ms / 2000.0);
   END LOOP;
   RAISE lock_not_available USING MESSAGE = format(
