@@ -142,6 +142,7 @@ SLOW_ON_POSTGRES = (
     "tests/worker/test_debounce_and_later_many.py",
     "tests/worker/test_job_identity.py",
     "tests/worker/test_long_tasks.py",
+    "tests/worker/test_overdue_threads.py",
     "tests/worker/test_non_atomic.py",
     "tests/worker/test_schedules.py",
     "tests/worker/test_shutdown.py",

@@ -235,7 +235,8 @@ def test_every_incident_kind_and_stuck_work_state_has_a_resolution_test_case() -
     elsewhere |= {"projection_stopped", "projection_stalled"}  # in test_projections.py
     elsewhere |= {"erased_conflict"}  # in test_replays.py
     elsewhere |= {"lost_retry", "unknown_after_restore"}  # in restores/test_restore.py
-    elsewhere |= {"task_overdue", "task_never_finishes"}  # they close by themselves; see worker/
+    # These close by themselves. See tests/worker/.
+    elsewhere |= {"task_overdue", "task_held_back", "task_never_finishes"}
     elsewhere |= {"catch_up_failed"}  # in test_catch_up.py
     elsewhere |= {"unknown_request"}  # in test_unknown_requests.py
     assert {kind for kind, _ in MADE.values()} == set(KINDS) - elsewhere

@@ -11,11 +11,12 @@ from typing import Any
 import httpx
 import pytest
 from fastapi import FastAPI
-from sqlalchemy import create_engine, text
+from sqlalchemy import create_engine, select, text
 from sqlalchemy.orm import Session, sessionmaker
 
 from landed import Api, Landed, Operator
 from landed.db import deadlines
+from landed.db.tables import incidents
 from landed.fastapi import install
 from tests.simulation.shop.databases import open_database
 from tests.simulation.shop.machine import Machine
@@ -36,7 +37,7 @@ class Process:
 
         def work(key: int, seconds: float) -> None:
             fleet.record(key, "start")
-            time.sleep(seconds)
+            time.sleep(0 if key in fleet.recovered else seconds)
             if key in fleet.failing:
                 fleet.failing.remove(key)
                 fleet.record(key, "fail")
@@ -72,6 +73,7 @@ class Process:
             "async def": landed.job(atomic=False, **options)(work_async),
             "catching": landed.job(atomic=False, **options)(catch_cancellation),
             "atomic": landed.job(key="{key}")(write),
+            "limited": landed.job(name="limited", **options)(write),
             "effect": landed.effect(api, key="{key}")(call),
             "def effect": landed.effect(key="{key}", on_unknown="incident")(call_own_client),
         }
@@ -90,6 +92,11 @@ class Process:
         running = asyncio.create_task(worker.run())
         self._running.push_async_callback(lambda: running)
         self._running.callback(worker.stop)
+
+    async def is_alive(self) -> bool:
+        transport = httpx.ASGITransport(self.landed.asgi(auth=lambda _: None))
+        async with httpx.AsyncClient(transport=transport, base_url="https://localhost") as client:
+            return {200: True, 503: False}[(await client.get("/healthz")).status_code]
 
     async def stop(self) -> float:
         """Stop the worker, but not the process. Return the seconds that it took."""
@@ -117,6 +124,8 @@ class Fleet:
         self.options = options
         self.steps: dict[int, list[str]] = {}
         self.failing: set[int] = set()
+        self.recovered: set[int] = set()
+        """The keys whose later calls of a ``def`` take no time."""
         self.web = Process(self)
         self.processes = [self.web]
 
@@ -143,6 +152,11 @@ class Fleet:
     async def status(self, kind: str, key: int) -> Any:
         return await self.web.functions[kind].get(key)
 
+    def count_incidents(self) -> int:
+        """Return the number of incidents, including closed ones."""
+        with self.web.engine.connect() as conn:
+            return len(conn.execute(select(incidents.c.kind)).all())
+
     async def incidents(self) -> list[dict[str, Any]]:
         transport = httpx.ASGITransport(self.web.landed.asgi(auth=lambda _: Operator("ann")))
         async with httpx.AsyncClient(transport=transport, base_url="https://localhost") as client:
@@ -153,7 +167,7 @@ class Fleet:
 def simulate(
     request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch
 ) -> Callable[..., None]:
-    """A function that runs a story. Its keywords are options of the jobs with ``atomic=False``."""
+    """A function that runs a story. Its keywords are options of all jobs except ``atomic``."""
     # The thread that earlier tests have started would compare virtual deadlines with the real clock.
     monkeypatch.setattr(deadlines, "_WATCHDOG", deadlines._Watchdog())
     cluster = request.getfixturevalue("postgres_cluster") if request.param == "postgres" else None

@@ -6,6 +6,7 @@ Workers need no leader. Any number of them may serve any queue.
 from __future__ import annotations
 
 import asyncio
+import math
 import os
 import socket
 from collections.abc import Callable, Iterable, Sequence
@@ -242,6 +243,8 @@ class Worker:
                     wakeup.subscribe(self.wake, serves_all_queues=self._serves_all_queues)
                 )
                 self._listen(stack)
+                if not self._worker_run.grace.is_embedded:  # a web process still serves requests
+                    stack.enter_context(progress.watching("overdue threads", self._blocked_since_s))
                 await dispatcher.run()
             await self._mark_end()
         except Exception:
@@ -252,6 +255,12 @@ class Worker:
             await asyncio.wait([heartbeat])
             await self._close()
         self._on_event("worker.stopped", {})
+
+    def _blocked_since_s(self) -> float:
+        """Return the monotonic time since which overdue threads hold back work and no task runs."""
+        held_back = [loop.held_back_since_s() for loop in self.loops if isinstance(loop, TaskRunner)]
+        idle = [loop.idle_since_s() for loop in self.loops if isinstance(loop, QueueRunner)]
+        return max(*held_back, *idle) if held_back else math.inf
 
     async def _send_heartbeats(self) -> None:
         """Keep this worker in the list of workers, and release the locks of lost ones, until cancelled."""

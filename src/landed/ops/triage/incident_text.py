@@ -34,7 +34,7 @@ from landed.ops.triage.unknown_requests import REQUEST
 from landed.providers import get_display_name
 from landed.worker.dispatch.restore_detection import LOSSLESS_ADVICE
 from landed.worker.store import pauses, subscriptions
-from landed.worker.store.incidents import NEVER_FINISHES, NO_KEY, OVERDUE, STILL_FAILING
+from landed.worker.store.incidents import HELD_BACK, NEVER_FINISHES, NO_KEY, OVERDUE, STILL_FAILING
 from landed.worker.store.tasks import TASK, all_tasks
 
 # --- Templates
@@ -344,6 +344,14 @@ KINDS: Final[Mapping[str, IncidentText]] = {
         "from its beginning. If it only needs more time, raise its timeout=.",
         (_ACKNOWLEDGE,),
     ),
+    HELD_BACK: IncidentText(
+        "is held back by calls that do not end",
+        "Earlier calls of {function} are still running after their timeout, and Python cannot stop a "
+        "thread. The worker starts no more of this work until one of them ends, or until you restart it. "
+        "Look for an endless loop, or a network call without a timeout. This incident closes after the "
+        "next attempt.",
+        (_ACKNOWLEDGE, _DISCARD),
+    ),
     NEVER_FINISHES: IncidentText(
         "is cut off by every shutdown",
         "Its worker stops before {function} can finish, so it starts again and again. Run a separate "
@@ -601,6 +609,7 @@ KIND_OF: Final[Mapping[str, str]] = {
     "order_conflict": "failing",
     STILL_FAILING: "failing",
     OVERDUE: OVERDUE,
+    HELD_BACK: HELD_BACK,
     NEVER_FINISHES: NEVER_FINISHES,
     "unreadable": "unreadable",
     "unregistered": "unregistered",
@@ -803,7 +812,7 @@ class Subjects:
         if kind == "no_key":
             return SubjectInfo(kind, row.subject or unscoped(row.key), _missing_key_words(incident))
         error = _error_json(row.last_error, row.error_location)
-        if kind == OVERDUE:  # no attempt has failed
+        if kind in (OVERDUE, HELD_BACK):  # the description names the worker
             error = _error_json(incident["description"].partition(": ")[2])
         function = subscriptions.display_name(row.function)
         words = {

@@ -8,6 +8,8 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import math
+import time
 from abc import ABC, abstractmethod
 from collections import Counter, defaultdict
 from collections.abc import AsyncIterator, Iterable, Mapping, Sequence
@@ -117,6 +119,7 @@ class QueueRunner(ABC, Generic[T]):
         """The functions with ``batch=`` whose lost tasks skip that wait, because the first one has waited."""
         self.held: Counter[str] = Counter()
         """The tasks that are loaded and not finished, by ``function``."""
+        self._finished_at_s = -math.inf
         self._scopes = scopes or {}
         self._paused: frozenset[str] = frozenset()
         """The paused scopes, as of the last claim."""
@@ -149,6 +152,10 @@ class QueueRunner(ABC, Generic[T]):
     def is_working_on(self, claim: Claim) -> bool:
         """Return whether a claimed task still counts against its concurrency limits."""
         return claim in self._leases
+
+    def idle_since_s(self) -> float:
+        """Return the monotonic time since which no task has run, or ``math.inf`` if one is running."""
+        return math.inf if self.held else self._finished_at_s
 
     # --- What a queue implements ------------------------------------------------------------------
 
@@ -417,6 +424,7 @@ class QueueRunner(ABC, Generic[T]):
             self.abandon(claims, e)
         finally:
             self._leases.difference_update(claims)
+            self._finished_at_s = time.monotonic()
             self.held -= Counter(claim.function for claim in claims)
             on_finished()
 

@@ -42,6 +42,7 @@ class Progress:
 
     def __init__(self) -> None:
         self._rounds: set[_Round] = set()
+        self._watched: dict[Callable[[], float], str] = {}
 
     def start(self, name: str, is_excused: Callable[[], bool] = lambda: False) -> _Round:
         """Record the start of a round. While ``is_excused()`` is true, its time does not count."""
@@ -60,6 +61,15 @@ class Progress:
             _ROUND.reset(token)
             self._rounds.discard(round_)
 
+    @contextmanager
+    def watching(self, name: str, read_since_s: Callable[[], float]) -> Iterator[None]:
+        """Treat the monotonic time that ``read_since_s`` returns as the start of a round, in the block."""
+        self._watched[read_since_s] = name
+        try:
+            yield
+        finally:
+            del self._watched[read_since_s]
+
     def has_stalled_receipts(self) -> bool:
         """Return whether webhooks are waiting for a write that hangs."""
         return RECEIPTS in self.find_stalled(read_timeout_s() / 4)
@@ -71,4 +81,6 @@ class Progress:
         for round_ in rounds:
             if round_.is_excused():
                 round_.started_s = max(round_.started_s, now_s)
-        return {round_.name for round_ in rounds if now_s - round_.started_s > seconds}
+        starts = [(round_.name, round_.started_s) for round_ in rounds]
+        starts += [(name, read_since_s()) for read_since_s, name in self._watched.copy().items()]
+        return {name for name, started_s in starts if now_s - started_s > seconds}

@@ -136,12 +136,16 @@ class AtomicCaller:
             self._database.run_handler(handle, name=name, around=invocation.around)
         )
         try:
-            async with asyncio.timeout(invocation.timeout_s + _GRACE_S):
-                return await asyncio.shield(work)
-        except (TimeoutError, asyncio.CancelledError):
-            work.add_done_callback(discard_outcome)
-            await asyncio.to_thread(cancellation.cancel)
+            await asyncio.wait([work], timeout=invocation.timeout_s + _GRACE_S)
+        except asyncio.CancelledError:
+            await cancellation.abandon(work)
             raise
+        if work.done():
+            return work.result()
+        invocation.overdue_thread = work
+        invocation.due_s = min(invocation.due_s, time.monotonic())  # a hook may hang before `begin`
+        await cancellation.abandon(work)
+        raise TimeoutError
 
     def _call_in_transaction(
         self, invocation: Invocation, cancellation: _Cancellation, db: AppConnection
@@ -215,7 +219,7 @@ class _Cancellation:
     def covering(self, conn: Connection) -> Iterator[None]:
         """Make a connection's transaction cancellable within the block.
 
-        After ``cancel`` is called, every further statement on the connection fails.
+        After ``abandon`` is called, every further statement on the connection fails.
         """
         with self._lock:
             self._raise_if_cancelled()
@@ -232,8 +236,12 @@ class _Cancellation:
             with self._lock:
                 self._abort = None
 
-    def cancel(self) -> None:
+    async def abandon(self, work: asyncio.Future[bool]) -> None:
         """End a running handler's transaction, so that it cannot commit and its locks are released."""
+        work.add_done_callback(discard_outcome)
+        await asyncio.to_thread(self._cancel)
+
+    def _cancel(self) -> None:
         with self._lock:
             self._is_cancelled = True
             if self._abort is not None:
@@ -489,6 +497,8 @@ class Invocation:
     """Whether only the commit remains, so that a failure may have an unknown outcome."""
     probe: asyncio.Future[bool] | None = None
     """The result of ``is_cut_off``. It is queried shortly before the timeout, which may end the session."""
+    overdue_thread: asyncio.Future[Any] | None = None
+    """The result of its thread, if that has outlasted the timeout."""
 
     def begin(self, db: AppConnection) -> tuple[CallTransaction, bool]:
         """Begin the bookkeeping, and return it and whether the function is called next."""

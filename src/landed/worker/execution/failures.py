@@ -50,7 +50,9 @@ _PART_CHARS: Final = 2_000
 _SOURCE: Final = re.compile(r'^([ |]*)(File ".*\n)(?:\1  .*\n)+', re.MULTILINE)
 """A frame, and the source lines below it."""
 _POISON: Final = "handler_poison"
-_WARNINGS: Final = (_POISON, STILL_FAILING, incidents.OVERDUE, incidents.NEVER_FINISHES)
+_WARNINGS: Final = (_POISON, STILL_FAILING, incidents.OVERDUE, incidents.HELD_BACK, incidents.NEVER_FINISHES)
+_HELD_BACK: Final = "Earlier calls are still running after their timeout"
+_NEVER_ENDED: Final = "Its thread was still running, long after its timeout, when its worker stopped."
 _LIBRARY_FOLDERS: Final = tuple(
     {f"{Path(__file__).parents[2]}/", *map(sysconfig.get_path, ("stdlib", "purelib", "platlib"))}
 )
@@ -217,6 +219,41 @@ class FailureRecorder:
             await self._database.transact(write)
         self._report(task, error)
 
+    def record_held_back(self, db: AppConnection, task: LoadedTask, *, delay_s: float) -> None:
+        """Put back a task that overdue threads keep from starting, without counting an attempt.
+
+        Only a repeat opens an incident, because another worker may run the task.
+        """
+        task_id = task.row.task_id
+        if not claims.lock_held(db.conn, [task.claim]):
+            return
+        tasks.record_failure(db.conn, task_id, _HELD_BACK, attempts=0, keeps_place=True)
+        if delay_s:
+            claims.postpone(db, task.claim, delay_us=int(delay_s * 1_000_000))
+        claims.release(db.conn, [task.claim])
+        # Replacing that incident would restart the time after which retries end.
+        is_reported = incidents.is_open(db.conn, kind=STILL_FAILING, subject_id=str(task_id))
+        if task.row.last_error == _HELD_BACK and not is_reported:
+            cause = incidents.cause_digest(incidents.HELD_BACK, task.handler.function_name)
+            failure = TaskFailure(f"{_HELD_BACK} in the worker {self._owner}.", None, cause)
+            incidents.open_incident(db, _build_incident(task, incidents.HELD_BACK, failure))
+
+    def record_never_ended(self, db: AppConnection, task: LoadedTask) -> None:
+        """Count it as a crash of a task that only the end of its process stops its thread.
+
+        Its retries then end by the rule of ``keeps_crashing``.
+        """
+        task_id = task.row.task_id
+        now_ms = self._database.monotonic_ms()
+        attempt = failed_attempts.FailedAttempt(
+            _NEVER_ENDED, now_ms, now_ms, self._owner, outcome=failed_attempts.INTERRUPTED
+        )
+        failed_attempts.record(db, task_id, attempt)
+        is_at_fault = failed_attempts.count_interrupted(db, task_id, _NEVER_ENDED) >= _CRASHES_MIN
+        if is_at_fault and task.row.attempts + 1 >= self._attempts_max(task):
+            cause = incidents.cause_digest(task.handler.function_name, _NEVER_ENDED)
+            self._write_parked(task, _POISON, TaskFailure(_NEVER_ENDED, None, cause), db)
+
     def record_cut_off(self, db: AppConnection, task: LoadedTask) -> None:
         """Open an incident if shutdowns keep interrupting a task, because those use up no retries."""
         if task.claim.claims - task.row.attempts < TRIES_MAX:
@@ -381,16 +418,21 @@ class FailureRecorder:
 
     async def _store(self, task: LoadedTask, write: Callable[[AppConnection], object]) -> None:
         def write_if_held(db: AppConnection) -> None:
+            close = partial(
+                incidents.close_subjects, db, [task.row.task_id], note="its attempt has ended"
+            )
             # A task with atomic=False holds no row lock. Only its lease shows that no other worker runs it.
-            if claims.lock_if_held(db.conn, task.claim):
-                incidents.close_subjects(
-                    db, [task.row.task_id], only=incidents.OVERDUE, note="its attempt has ended"
-                )
-                write(db)
+            if not task.is_atomic:
+                if not claims.lock_if_held(db.conn, task.claim):
+                    return
+                close(only=incidents.OVERDUE)
+            write(db)
+            if task.row.last_error == _HELD_BACK:
+                close(only=incidents.HELD_BACK)
 
         while True:
             try:
-                await self._database.transact(write if task.is_atomic else write_if_held)
+                await self._database.transact(write_if_held)
             except StorageError as e:
                 if is_lock_timeout(e) and self._database.monotonic_ms() < task.locked_until_ms:
                     continue

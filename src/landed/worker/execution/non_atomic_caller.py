@@ -198,6 +198,7 @@ async def _call_on_thread(
     try:
         await asyncio.wait([thread], timeout=invocation.timeout_s)
         while not has_returned.done():
+            invocation.overdue_thread = thread
             try:
                 await on_overdue()
                 break

@@ -10,6 +10,7 @@ and an incident.
 from __future__ import annotations
 
 import asyncio
+import math
 import random
 import time
 from collections import Counter
@@ -41,11 +42,12 @@ from landed.worker.definitions.attempt_scope import AttemptScope, HandlerError, 
 from landed.worker.definitions.registry import Handler, Registry
 from landed.worker.dispatch.dispatcher import QueueRunner
 from landed.worker.dispatch.loops import Grace, report_failure
+from landed.worker.dispatch.overdue import PER_FUNCTION_MAX, OverdueThreads
 from landed.worker.execution.atomic_caller import AtomicCaller, Invocation, TaskTransaction
 from landed.worker.execution.failures import DEFER_US, FailureRecorder, HandlingSettings
 from landed.worker.execution.loaded_task import HandlerCall, LoadedTask, merge_calls
 from landed.worker.execution.non_atomic_caller import NonAtomicCaller
-from landed.worker.execution.slots import LONG_S, Slots
+from landed.worker.execution.slots import LONG_S, RECHECK_S, Slots
 from landed.worker.jobs import merge_followers
 from landed.worker.store import incidents, tasks
 from landed.worker.store.claims import (
@@ -67,6 +69,10 @@ _OUTAGES_MAX: Final = 10
 _CONFLICTS_MAX: Final = 100
 """The same limit for deadlocks and serialization failures on PostgreSQL, where correct code has many."""
 _RELEASE_RETRY_S: Final = 0.05
+_STUCK_S: Final = 60.0
+"""An atomic function that is overdue for this long is not expected to end."""
+_RECORD_STUCK_S: Final = 2.0
+"""How long a shutdown waits to record such functions."""
 _LOGGED_OUTCOMES: Final = {
     "done": "succeeded",
     "overdue": "timed_out",
@@ -177,7 +183,14 @@ class TaskRunner(QueueRunner[Sequence[LoadedTask]]):
         is_serial = not database.is_postgres
         # Above READ COMMITTED, a long task's lease ends with its rollback, just before its failure is stored.
         self.takeover_wait_s = 0.0 if is_serial else settings.takeover_s / 20
-        self._slots = Slots(handlers, settings.concurrency, is_serial=is_serial)
+        self._threads = OverdueThreads(self._on_thread_end)
+        self._timed_out: dict[Invocation, list[LoadedTask]] = {}
+        """The atomic calls whose threads are overdue."""
+        self._held_back_since_s = math.inf
+        self._held_back_until_s = -math.inf
+        self._slots = Slots(
+            handlers, settings.concurrency, is_serial=is_serial, overdue=self._threads
+        )
         self.limits = self.create_limits(
             {handler.scopes[0]: handler.limits.concurrency for handler in handlers}
         )
@@ -212,11 +225,14 @@ class TaskRunner(QueueRunner[Sequence[LoadedTask]]):
             loaded, writes = self._prepare_tasks(claims, None)
         else:
             loaded, writes = await self.database.read(partial(self._prepare_tasks, claims))
-        if writes:
-            await self.database.transact(lambda db: [write(db) for write in writes])
         by_slot: dict[UUID, list[LoadedTask]] = {}
         for task in loaded:
-            by_slot.setdefault(task.claim.slot or task.row.task_id, []).append(task)
+            if self._threads.is_at_limit(task.handler.function_name, task.row.task_id):
+                writes.append(self._hold_back(task))
+            else:
+                by_slot.setdefault(task.claim.slot or task.row.task_id, []).append(task)
+        if writes:
+            await self.database.transact(lambda db: [write(db) for write in writes])
         return list(by_slot.values())
 
     async def work(self, item: Sequence[LoadedTask]) -> None:
@@ -302,6 +318,7 @@ class TaskRunner(QueueRunner[Sequence[LoadedTask]]):
                 return await self._caller.run(invocation)
         finally:
             del self._invocations[invocation]
+            self._count_if_overdue(invocation, batch)
 
     async def _record_failure(
         self, task: LoadedTask, invocation: Invocation, error: BaseException, started_ms: float
@@ -491,6 +508,7 @@ class TaskRunner(QueueRunner[Sequence[LoadedTask]]):
 
         async def on_overdue() -> None:
             await self._failures.record_overdue(task, invocation.timeout_s)
+            self._count_if_overdue(invocation, [task])
             is_slot_free.set()
 
         if self._failures.keeps_crashing(task):
@@ -511,6 +529,44 @@ class TaskRunner(QueueRunner[Sequence[LoadedTask]]):
         except TimeoutError:
             with self._slots.running_long(handler):
                 await is_slot_free.wait()
+
+    # --- Overdue threads
+
+    def _count_if_overdue(self, invocation: Invocation, batch: list[LoadedTask]) -> None:
+        thread = invocation.overdue_thread
+        if thread is None:
+            return
+        # It is not known which task of a batch is at fault.
+        subject = batch[0].row.task_id if len(batch) == 1 else None
+        self._threads.add(invocation.handler.function_name, subject, thread)
+        if batch[0].is_atomic:  # any other function can still succeed
+            self._timed_out[invocation] = batch
+            thread.add_done_callback(lambda _: self._timed_out.pop(invocation))
+
+    def _on_thread_end(self) -> None:
+        self._slots.grant()
+        self.on_capacity()
+
+    def _hold_back(self, task: LoadedTask) -> _Write:
+        """Return the write that puts back a task, because it or its function has too many overdue threads."""
+        function = task.handler.function_name
+        count = self._threads.count(function)
+        now_s = time.monotonic()
+        if now_s > self._held_back_until_s:
+            self._held_back_since_s = now_s
+            self._on_event("worker.held_back", {"function": function, "threads": count})
+        self._held_back_until_s = now_s + 3 * RECHECK_S
+        if count < PER_FUNCTION_MAX:
+            return partial(self._failures.record_held_back, task=task, delay_s=RECHECK_S)
+        self._slots.leave_to_others(task.handler)
+        return partial(self._failures.record_held_back, task=task, delay_s=0)
+
+    def held_back_since_s(self) -> float:
+        """Return the monotonic time since which overdue threads hold back due work, or ``math.inf``."""
+        return self._held_back_since_s if time.monotonic() < self._held_back_until_s else math.inf
+
+    def _find_stuck(self) -> list[Invocation]:
+        return [call for call in self._timed_out if time.monotonic() - call.due_s >= _STUCK_S]
 
     # --- Choosing the tasks to claim and to run
 
@@ -596,6 +652,9 @@ class TaskRunner(QueueRunner[Sequence[LoadedTask]]):
 
         Such a handler may be waiting for a server that is gone, until its own timeout.
         """
+        for stuck in self._find_stuck()[:1]:
+            seconds = round(time.monotonic() - stuck.due_s)
+            self._on_event("worker.stuck", {"function": stuck.handler.name, "seconds": seconds})
         self._slots.reject_stuck_waiters()
         await super().renew()
         before_s = time.monotonic() - self.database.server.timeout_s
@@ -611,6 +670,17 @@ class TaskRunner(QueueRunner[Sequence[LoadedTask]]):
                 deadlines[task_id].disconnect()
 
     # --- Shutdown
+
+    async def close(self) -> None:
+        """Count a crash of each task whose thread is stuck."""
+        stuck_ids = {self._timed_out[call][0].row.task_id for call in self._find_stuck()}
+        # A task's latest call has its current count of attempts.
+        latest = {task.row.task_id: task for task, *others in self._timed_out.values() if not others}
+        with suppress(StorageError, TimeoutError):
+            async with asyncio.timeout(_RECORD_STUCK_S):
+                for task_id in sorted(stuck_ids & latest.keys()):
+                    record = partial(self._failures.record_never_ended, task=latest[task_id])
+                    await self.database.transact(record)
 
     def set_stopping(self, *, is_stopping: bool) -> None:
         """Record whether the worker is shutting down. While it is, no new tasks start."""

@@ -13,6 +13,7 @@ from typing import Final
 
 from landed.worker.definitions.registry import Handler
 from landed.worker.dispatch.loops import POLL_S
+from landed.worker.dispatch.overdue import PER_FUNCTION_MAX, OverdueThreads
 from landed.worker.store.claims import ClaimRequest
 from landed.worker.transaction.non_atomic import NonAtomicHandler
 
@@ -26,10 +27,13 @@ _QUICK_S: Final = 0.4
 """Tasks that take longer are not claimed far ahead, since another worker could start them sooner."""
 LONG_S: Final = 5.0
 """A task with ``atomic=False`` that has run for this long may well run for an hour."""
+RECHECK_S: Final = 5.0
+"""How often a worker checks whether the work that its overdue threads hold back is still waiting."""
 
 
 @dataclass(eq=False)
 class _FunctionSlots:
+    name: str
     concurrency: int | None
     """``None`` if the function uses the shared slots."""
     batch: int
@@ -52,21 +56,23 @@ class Slots:
 
     A function registered with ``concurrency=`` has that many slots of its own, which shared_limits.py
     divides among the workers. All other functions share a pool of slots. A free shared slot goes to the
-    function with the fewest running tasks.
+    function with the fewest running tasks. An overdue thread takes no slot from other functions, but
+    counts against its own function's limit.
 
     Args:
         handlers: All handlers and jobs that the worker runs.
         concurrency: The number of shared slots.
         is_serial: Whether to run only one task at a time, apart from long ones, as SQLite requires.
+        overdue: The worker's overdue threads. Call ``grant`` when one has ended.
     """
 
-    def __init__(self, handlers: Iterable[Handler], concurrency: int, *, is_serial: bool) -> None:
+    def __init__(self, handlers: Iterable[Handler], concurrency: int, *, is_serial: bool, overdue: OverdueThreads | None = None) -> None:
         # A function has one Handler for each event type. They share one Limits object.
         self._functions: dict[int, _FunctionSlots] = {}
         for handler in handlers:
             batch = 1 if is_serial else (handler.limits.batch or 1)
             is_atomic = not isinstance(handler.function, NonAtomicHandler)
-            function = _FunctionSlots(handler.limits.concurrency, batch, is_atomic)
+            function = _FunctionSlots(handler.function_name, handler.limits.concurrency, batch, is_atomic)
             function = self._functions.setdefault(id(handler.limits), function)
             function.names += handler.names
         self._by_name = {
@@ -80,6 +86,7 @@ class Slots:
         self._concurrency = concurrency
         self._reserved = 1 if sharing_count > 1 and concurrency >= _RESERVE_FROM else 0
         self._is_serial = is_serial
+        self._overdue = overdue or OverdueThreads()
         self._running = 0
         self._running_shared = 0
         self._running_long = 0
@@ -103,7 +110,7 @@ class Slots:
         With ``is_closed=True``, tasks that are already waiting to start are rejected too.
         """
         self._is_closed = is_closed
-        self._grant_slots()
+        self.grant()
 
     def set_batching(self, name: str, *, is_batching: bool) -> bool:
         """Set whether a function with ``batch=`` claims whole batches, and return the previous setting."""
@@ -145,6 +152,8 @@ class Slots:
                 share = max(2, function.depth * self._concurrency // competitors)
                 refill_at = share * (function.depth - 1) // function.depth  # refill in batches
                 room = share - held_count if held_count <= refill_at else 0
+            if self._is_held_back(function):
+                room = 1  # shows whether work is waiting, and is then put back
             if now_s < function.left_to_others_until_s and not self._can_start(function):
                 room = 0
             limits |= dict.fromkeys(function.names, room * function.batch)
@@ -166,7 +175,7 @@ class Slots:
             function.waiting_since_s = time.monotonic()
         function.waiters.append(granted)
         self._waiting[function] = None
-        self._grant_slots()
+        self.grant()
         try:
             has_slot = await granted
             started_s = loop.time()
@@ -176,14 +185,14 @@ class Slots:
         finally:
             if not granted.cancelled():
                 self._add_running(function, -1)
-                self._grant_slots()
+                self.grant()
 
     @contextmanager
     def running_long(self, handler: Handler) -> Iterator[None]:
         """Count the caller's task as a long one without a transaction. On SQLite, others run beside it."""
         function = self._functions[id(handler.limits)]
         self._add_running_long(function, 1)
-        self._grant_slots()
+        self.grant()
         try:
             yield
         finally:
@@ -200,7 +209,15 @@ class Slots:
                 while function.waiters:
                     self._wake_first(function, has_slot=False)
 
-    def _grant_slots(self) -> None:
+    def leave_to_others(self, handler: Handler) -> None:
+        """Claim none of a function's tasks for ``RECHECK_S``, unless one can start."""
+        self._functions[id(handler.limits)].left_to_others_until_s = time.monotonic() + RECHECK_S
+
+    def grant(self) -> None:
+        """Give the free slots to waiting tasks, and reject those that overdue threads hold back."""
+        for function in list(filter(self._is_held_back, self._waiting)):
+            while function.waiters:
+                self._wake_first(function, has_slot=False)
         while ready := [function for function in self._waiting if self._can_start(function)]:
             function = min(
                 ready,
@@ -221,9 +238,17 @@ class Slots:
             granted.set_result(has_slot)
             self._add_running(function, 1)
 
+    def _is_held_back(self, function: _FunctionSlots) -> bool:
+        return self._overdue.count(function.name) >= PER_FUNCTION_MAX
+
     def _can_start(self, function: _FunctionSlots) -> bool:
         if self._is_closed:
             return True
+        if overdue_count := self._overdue.count(function.name):
+            # The running tasks may become overdue too.
+            threads_max = max(PER_FUNCTION_MAX, function.concurrency or self._concurrency)
+            if self._is_held_back(function) or function.running + overdue_count >= threads_max:
+                return False
         if self._is_serial and self._running > self._running_long:
             return False
         if function.concurrency is not None:

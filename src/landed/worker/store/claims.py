@@ -511,6 +511,12 @@ def release(conn: Connection, claims: Sequence[Claim]) -> None:
         _RELEASE.execute(conn, **_lease_parameters(claims))
 
 
+def postpone(db: AppConnection, claim: Claim, *, delay_us: int) -> None:
+    """Make a claimed task due after a delay, once it has been released."""
+    is_held = tasks.c.task_id == claim.task_id, tasks.c.lease_token == claim.token
+    db.conn.execute(update(tasks).where(*is_held).values(ready_at=db.now + delay_us))
+
+
 def release_abandoned(db: AppConnection, claims: Sequence[Claim]) -> list[Claim]:
     """Release leases on tasks that may have run, without waiting. Return those whose rows are locked.
 

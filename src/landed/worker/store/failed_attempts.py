@@ -67,3 +67,9 @@ def failing_for_us(db: AppConnection, task_id: UUID) -> int:
     """Return the microseconds from the start of a task's first failed attempt to that of its latest."""
     span = func.max(attempts.c.started_at) - func.min(attempts.c.started_at)
     return db.conn.scalar(select(span).where(attempts.c.task_id == task_id)) or 0
+
+
+def count_interrupted(db: AppConnection, task_id: UUID, error: str) -> int:
+    """Return how many of a task's retained attempts were interrupted with this error."""
+    is_chosen = attempts.c.task_id == task_id, attempts.c.outcome == INTERRUPTED
+    return db.conn.scalars(select(attempts.c.error).where(*is_chosen)).all().count(error)

@@ -38,6 +38,8 @@ STILL_FAILING: Final = "still_failing"
 """The kind of the incident about a task that keeps failing and is still being retried."""
 OVERDUE: Final = "task_overdue"
 """The kind of the incident about a ``def`` with ``atomic=False`` that runs beyond its timeout."""
+HELD_BACK: Final = "task_held_back"
+"""The kind of the incident about a task that cannot start, because of its function's overdue threads."""
 NEVER_FINISHES: Final = "task_never_finishes"
 """The kind of the incident about a task that shutdowns keep cutting off."""
 IS_OPEN: Final[ColumnElement[bool]] = incidents.c.state != literal_column("'closed'")
