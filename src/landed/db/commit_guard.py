@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 from contextlib import ExitStack
-from typing import Any, Final, NoReturn, Self
+from typing import Final, NoReturn, Self
 
 from sqlalchemy import Connection, event
 from sqlalchemy.exc import InvalidRequestError
@@ -16,7 +16,7 @@ from sqlalchemy.orm import Session, SessionTransaction
 
 from landed._internal.errors import ConfigurationError, StorageError
 from landed._internal.task_errors import MisuseError
-from landed.db.connection import listening
+from landed.db.checks import checking
 
 STATEMENT_START: Final = r"(?>\s|--[^\n]*|/\*.*?\*/)*"
 ENDS_TRANSACTION: Final = re.compile(
@@ -67,7 +67,7 @@ class CommitGuard:
         self._session_transaction = None if session is None else session.get_transaction()
         self._is_sqlite = conn.dialect.name == "sqlite"
         self._was_open = False
-        self._listeners = ExitStack()
+        self._checks = ExitStack()
         self._error: ConfigurationError | None = None
 
     @property
@@ -93,10 +93,7 @@ class CommitGuard:
 
     def __enter__(self) -> Self:
         self._check_sqlite()
-        listen = self._listeners.enter_context
-        conn = self._conn
-        listen(listening(conn, "before_cursor_execute", self._check_statement, retval=True))
-        listen(listening(conn, "commit", self._roll_back))
+        self._checks.enter_context(checking(self._conn, self._check_statement, self._roll_back))
         if (session := self._session) is not None:
             assert not is_guarded(session), "the caller rejects a nested use"
             add_guard_listeners(session)
@@ -107,7 +104,7 @@ class CommitGuard:
         return self
 
     def __exit__(self, _kind: object, error: BaseException | None, _traceback: object) -> None:
-        self._listeners.close()
+        self._checks.close()
         if (session := self._session) is not None:
             session.info.pop(_GUARD, None)
             if vars(session).get("commit") == self._commit:
@@ -150,14 +147,11 @@ class CommitGuard:
                 "of catching it."
             )
 
-    def _check_statement(
-        self, _conn: Connection, _cursor: Any, statement: str, parameters: Any, *_rest: Any
-    ) -> tuple[str, Any]:
+    def _check_statement(self, statement: str, _parameters: object) -> None:
         if not statement.startswith("ROLLBACK TO "):  # a savepoint is cleaned up after any error
             self._check_active()
         if ENDS_TRANSACTION.match(statement):
             self._reject_commit(f"execute {statement.strip()[:40]!r}")
-        return statement, parameters
 
     def _commit(self) -> None:
         self._reject_commit()
@@ -170,8 +164,9 @@ class CommitGuard:
                 "The function's session used a second engine, which the transaction does not cover.",
             )
 
-    def _roll_back(self, conn: Connection) -> None:
-        conn.connection.rollback()  # SQLAlchemy does not roll back after a commit that raises
+    def _roll_back(self) -> None:
+        # SQLAlchemy does not roll back after a commit that raises.
+        self._conn.connection.rollback()
         self._reject_commit()
 
     def _reject_commit(self, action: str = "commit") -> NoReturn:

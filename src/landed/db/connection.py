@@ -244,29 +244,24 @@ def is_postgres(dialect: Dialect) -> bool:
     return dialect.name == "postgresql"
 
 
-@contextmanager
-def listening(
-    conn: Connection, name: str, listener: Callable[..., Any], **options: bool
-) -> Iterator[None]:
-    """Add an event listener to one connection for the block."""
-
-    def apply(change: Callable[..., None], **options: bool) -> None:
+def change_listener(
+    change: Callable[..., None],
+    conn: Connection,
+    name: str,
+    listener: Callable[..., Any],
+    **options: bool,
+) -> None:
+    """Apply ``event.listen`` or ``event.remove`` to one connection."""
+    try:
+        change(conn, name, listener, **options)
+    except InvalidRequestError:
+        # Old releases of SQLAlchemy 2.0 reject a connection whose engine is derived from another.
+        joined: Any = conn.dispatch
+        conn.dispatch = joined.local
         try:
             change(conn, name, listener, **options)
-        except InvalidRequestError:
-            # Old releases of SQLAlchemy 2.0 reject a connection whose engine is derived from another.
-            joined: Any = conn.dispatch
-            conn.dispatch = joined.local
-            try:
-                change(conn, name, listener, **options)
-            finally:
-                conn.dispatch = joined.local._join(joined.parent)
-
-    apply(event.listen, **options)
-    try:
-        yield
-    finally:
-        apply(event.remove)
+        finally:
+            conn.dispatch = joined.local._join(joined.parent)
 
 
 @contextmanager

@@ -47,6 +47,7 @@ from landed._internal.config import INVALID_URL, redacted
 from landed._internal.errors import ConfigurationError, StorageError, install_hint
 from landed._internal.process import notice_fork, running_loop
 from landed._internal.task_errors import NotInTransactionError
+from landed.db.checks import prepare_checks
 from landed.db.connection import (
     configure_sqlite,
     discard_read_only_connections,
@@ -276,6 +277,8 @@ def derive_engine(
 def adopt_engine(engine: Engine) -> Engine:
     """Configure an engine that only Landed uses, and return it."""
     server_of(engine)
+    if not engine.dialect.is_async:  # async functions run on the application's connections
+        prepare_checks(engine)
     if is_postgres(engine.dialect):
         discard_read_only_connections(engine)
         reconnect_after_fork(engine)

@@ -10,7 +10,7 @@ from typing import Any, Final
 from sqlalchemy import Connection, Table, text
 from sqlalchemy.exc import SQLAlchemyError
 
-from landed.db.connection import listening
+from landed.db.checks import checking
 from landed.db.tables import tasks
 
 # --- Roles
@@ -97,12 +97,12 @@ def transaction_scoped_settings(conn: Connection) -> Iterator[None]:
             name: conn.scalar(_READ, {"name": name}) for name in ("role", "search_path")
         }
 
-    def watch(_conn: object, _cursor: object, statement: str, parameters: Any, *_: object) -> None:
+    def watch(statement: str, parameters: Any) -> None:
         for name, is_local in _settings_in(statement.lower(), parameters):
             if is_shared or not is_local:
                 values_to_restore[name] = None
 
-    with listening(conn, "before_cursor_execute", watch):
+    with checking(conn, watch):
         yield
     for name, value in values_to_restore.items():
         current = None if is_shared else conn.scalar(_READ, {"name": name})

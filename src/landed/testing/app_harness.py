@@ -24,7 +24,7 @@ from typing import Any, Final, NamedTuple, TypeVar, Unpack, cast
 from unittest.mock import patch
 
 import httpx
-from sqlalchemy import Connection, delete, false, func, select, true, update
+from sqlalchemy import Connection, delete, event, false, func, select, true, update
 from sqlalchemy.ext.asyncio import AsyncConnection
 
 from landed._internal.clock import MonotonicMs, SystemClock, WallMs
@@ -32,7 +32,7 @@ from landed._internal.durations import parse_delay
 from landed._internal.errors import ConfigurationError
 from landed.app import Landed
 from landed.db import key_values, migrations
-from landed.db.connection import DATABASE_CLOCK, AppConnection, AppContext, listening
+from landed.db.connection import DATABASE_CLOCK, AppConnection, AppContext, change_listener
 from landed.db.database import Database, TransactionOptions, Work
 from landed.db.roles import restricted_role, set_role
 from landed.db.tables import DIGEST_KEY, effects
@@ -235,9 +235,9 @@ class Harness:
     async def _start(self, stack: ExitStack) -> None:
         """Set up the test harness: Landed's tables, a fake clock and network, and a worker."""
         conn = _sync_connection(self._conn)
-        stack.enter_context(
-            listening(conn, "before_cursor_execute", self._clock.rewrite, retval=True)
-        )
+        listener = conn, "before_cursor_execute", self._clock.rewrite
+        change_listener(event.listen, *listener, retval=True)
+        stack.callback(change_listener, event.remove, *listener)
         runtime = self._landed.runtime
         context = await _run(self._conn, self._create_tables)
         self._database = _SavepointDatabase(

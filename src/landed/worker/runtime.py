@@ -725,7 +725,9 @@ def _log_event(name: str, fields: Mapping[str, Any]) -> None:
             "A database call of the worker's loop %s failed: %s", fields["queue"], fields["detail"]
         )
     elif name == "worker.held_back":
-        message = "%d calls of %s are still running after their timeout, and hold back further work."
+        message = (
+            "%d calls of %s are still running after their timeout, and hold back further work."
+        )
         _LOG.warning(message, fields["threads"], fields["function"])
     elif name == "app.warned":
         _LOG.warning("%s", fields["message"])

@@ -30,7 +30,7 @@ from landed._internal.errors import ConfigurationError
 from landed._internal.keys import load_digest_key
 from landed._internal.process import running_loop
 from landed._internal.task_errors import RetryTransactionError
-from landed.db import key_values, migrations
+from landed.db import checks, key_values, migrations
 from landed.db.commit_guard import CommitGuard
 from landed.db.connection import AppConnection, AppContext, as_retry
 from landed.db.database import Database
@@ -484,9 +484,7 @@ class _OrmHandler:
 def _running_handler(wrapper: Wrapper, tx: Tx) -> Iterator[None]:
     def check_statement(execute: Any, sql: Any, params: Any, many: bool, context: Any) -> Any:
         # The worker's own checks: they reject COMMIT, and any statement after a timeout.
-        listeners = tx.conn.dispatch.before_cursor_execute
-        for check in getattr(listeners, "local", listeners):
-            check(tx.conn, None, str(sql), params, None, many)
+        checks.check_statement(tx.conn, str(sql), params)
         return execute(sql, params, many, context)
 
     token = _RUNNING.set((wrapper, tx))

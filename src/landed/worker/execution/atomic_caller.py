@@ -51,6 +51,7 @@ from sqlalchemy.orm import Session
 from landed._internal.errors import StorageError
 from landed._internal.instrumentation import EventCallback, SpanUpdater
 from landed._internal.task_errors import RetryTransactionError
+from landed.db.checks import checking
 from landed.db.connection import (
     DATABASE_CLOCK,
     DURABLE,
@@ -59,7 +60,6 @@ from landed.db.connection import (
     failure_of,
     is_outage,
     is_postgres,
-    listening,
 )
 from landed.db.database import Database
 from landed.db.deadlines import Deadline, current_deadline
@@ -230,7 +230,7 @@ class _Cancellation:
             elif (deadline := current_deadline()) is not None:
                 self._abort = deadline.disconnect
         try:
-            with listening(conn, "before_cursor_execute", self._raise_if_cancelled):
+            with checking(conn, self._raise_if_cancelled):
                 yield
         finally:
             with self._lock:

@@ -50,9 +50,17 @@ _PART_CHARS: Final = 2_000
 _SOURCE: Final = re.compile(r'^([ |]*)(File ".*\n)(?:\1  .*\n)+', re.MULTILINE)
 """A frame, and the source lines below it."""
 _POISON: Final = "handler_poison"
-_WARNINGS: Final = (_POISON, STILL_FAILING, incidents.OVERDUE, incidents.HELD_BACK, incidents.NEVER_FINISHES)
+_WARNINGS: Final = (
+    _POISON,
+    STILL_FAILING,
+    incidents.OVERDUE,
+    incidents.HELD_BACK,
+    incidents.NEVER_FINISHES,
+)
 _HELD_BACK: Final = "Earlier calls are still running after their timeout"
-_NEVER_ENDED: Final = "Its thread was still running, long after its timeout, when its worker stopped."
+_NEVER_ENDED: Final = (
+    "Its thread was still running, long after its timeout, when its worker stopped."
+)
 _LIBRARY_FOLDERS: Final = tuple(
     {f"{Path(__file__).parents[2]}/", *map(sysconfig.get_path, ("stdlib", "purelib", "platlib"))}
 )

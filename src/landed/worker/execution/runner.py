@@ -675,7 +675,9 @@ class TaskRunner(QueueRunner[Sequence[LoadedTask]]):
         """Count a crash of each task whose thread is stuck."""
         stuck_ids = {self._timed_out[call][0].row.task_id for call in self._find_stuck()}
         # A task's latest call has its current count of attempts.
-        latest = {task.row.task_id: task for task, *others in self._timed_out.values() if not others}
+        latest = {
+            task.row.task_id: task for task, *others in self._timed_out.values() if not others
+        }
         with suppress(StorageError, TimeoutError):
             async with asyncio.timeout(_RECORD_STUCK_S):
                 for task_id in sorted(stuck_ids & latest.keys()):

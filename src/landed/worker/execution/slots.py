@@ -66,13 +66,22 @@ class Slots:
         overdue: The worker's overdue threads. Call ``grant`` when one has ended.
     """
 
-    def __init__(self, handlers: Iterable[Handler], concurrency: int, *, is_serial: bool, overdue: OverdueThreads | None = None) -> None:
+    def __init__(
+        self,
+        handlers: Iterable[Handler],
+        concurrency: int,
+        *,
+        is_serial: bool,
+        overdue: OverdueThreads | None = None,
+    ) -> None:
         # A function has one Handler for each event type. They share one Limits object.
         self._functions: dict[int, _FunctionSlots] = {}
         for handler in handlers:
             batch = 1 if is_serial else (handler.limits.batch or 1)
             is_atomic = not isinstance(handler.function, NonAtomicHandler)
-            function = _FunctionSlots(handler.function_name, handler.limits.concurrency, batch, is_atomic)
+            function = _FunctionSlots(
+                handler.function_name, handler.limits.concurrency, batch, is_atomic
+            )
             function = self._functions.setdefault(id(handler.limits), function)
             function.names += handler.names
         self._by_name = {

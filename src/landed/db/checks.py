@@ -1,0 +1,71 @@
+"""Functions that run before a connection's statements and commits, for the duration of a block.
+
+Adding and removing a SQLAlchemy listener costs about as much as a statement. So the listeners are added once,
+and do nothing outside a block. Landed's own engines have them. Of an application's engine, only the
+connections that need them do, because an engine's listeners slow all of its statements.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from typing import Any, Final, NamedTuple
+from weakref import WeakKeyDictionary, WeakSet
+
+from sqlalchemy import Connection, Engine, event
+
+from landed.db.connection import change_listener
+
+
+class _Check(NamedTuple):
+    before_statement: Callable[[str, Any], None]
+    before_commit: Callable[[], None] | None
+
+
+_ENGINES: Final[WeakSet[Engine]] = WeakSet()
+_CHECKS: Final[WeakKeyDictionary[Connection, list[_Check]]] = WeakKeyDictionary()
+
+
+def prepare_checks(engine: Engine) -> None:
+    """Add the listeners to one of Landed's own engines, before its first use."""
+    event.listen(engine, "before_cursor_execute", _on_statement, retval=True)
+    event.listen(engine, "commit", _on_commit)
+    _ENGINES.add(engine)
+
+
+@contextmanager
+def checking(
+    conn: Connection,
+    before_statement: Callable[[str, Any], None],
+    before_commit: Callable[[], None] | None = None,
+) -> Iterator[None]:
+    """Call ``before_statement(sql, parameters)`` and ``before_commit()`` in the block. Both may raise."""
+    if conn not in _CHECKS and conn.engine not in _ENGINES:
+        change_listener(event.listen, conn, "before_cursor_execute", _on_statement, retval=True)
+        change_listener(event.listen, conn, "commit", _on_commit)
+    checks = _CHECKS.setdefault(conn, [])
+    check = _Check(before_statement, before_commit)
+    checks.append(check)
+    try:
+        yield
+    finally:
+        checks.remove(check)
+
+
+def check_statement(conn: Connection, statement: str, parameters: Any) -> None:
+    """Run a connection's checks for a statement, also for one that bypasses SQLAlchemy."""
+    for check in _CHECKS.get(conn, ()):
+        check.before_statement(statement, parameters)
+
+
+def _on_statement(
+    conn: Connection, _cursor: object, statement: str, parameters: Any, *_: object
+) -> tuple[str, Any]:
+    check_statement(conn, statement, parameters)
+    return statement, parameters
+
+
+def _on_commit(conn: Connection) -> None:
+    for check in _CHECKS.get(conn, ()):
+        if check.before_commit is not None:
+            check.before_commit()
