@@ -27,7 +27,7 @@ from sqlalchemy import (
     Connection,
     Row,
     Text,
-    TextClause,
+    TextualSelect,
     Update,
     bindparam,
     delete,
@@ -172,7 +172,7 @@ _RESOLVED: Final[dict[str, Any]] = {
 
 
 @cache
-def _build_statement(template: str, idle_limit: str | None) -> TextClause:
+def _build_statement(template: str, idle_limit: str | None) -> TextualSelect:
     if idle_limit is None:
         sql = template.format(keys=f"main.{keys.name}", now=":now", is_unlocked=1, settings=1)
     else:
@@ -180,10 +180,11 @@ def _build_statement(template: str, idle_limit: str | None) -> TextClause:
             keys=keys.fullname,
             now=DATABASE_CLOCK,
             is_unlocked="pg_catalog.pg_try_advisory_xact_lock(:lock)",
-            settings=f"{DURABLE}, {idle_limit}",
+            settings=f"pg_catalog.concat({DURABLE}, {idle_limit})",
         )
     parameters = (bindparam(name, type_=kind) for name, kind in _TYPES.items() if f":{name}" in sql)
-    return text(sql).bindparams(*parameters)
+    # SQLAlchemy caches the description of a result only if its columns are declared.
+    return text(sql).bindparams(*parameters).columns(literal_column("settings", Text))
 
 
 def _now(conn: Connection) -> ColumnElement[int]:

@@ -37,9 +37,10 @@ from msgspec.structs import replace
 from sqlalchemy import (
     ARRAY,
     Connection,
-    TextClause,
+    TextualSelect,
     Uuid,
     bindparam,
+    column,
     delete,
     false,
     text,
@@ -393,13 +394,20 @@ _SAVE_SETTINGS: Final = ", ".join(
     f"pg_catalog.set_config('landed.{name}', pg_catalog.current_setting('{name}'), true)"
     for name in _SETTINGS
 )
+_CURRENT: Final = ", ".join(f"pg_catalog.current_setting('{name}')" for name in _SETTINGS)
 # RESET ALL clears the saved values. Both settings then stay as the function has left them.
-_READ_SETTINGS: Final = f"SELECT {DURABLE}" + "".join(
-    f", pg_catalog.current_setting('{name}'), coalesce(nullif("
-    f"pg_catalog.current_setting('landed.{name}'), ''), pg_catalog.current_setting('{name}'))"
+_INITIAL: Final = ", ".join(
+    f"coalesce(nullif(pg_catalog.current_setting('landed.{name}'), ''), "
+    f"pg_catalog.current_setting('{name}'))"
     for name in _SETTINGS
 )
-"""Makes the commit durable, and reads the current and the initial value of each setting."""
+# These statements return one declared column, because the driver and SQLAlchemy describe each column in
+# Python. So the settings are changed in a condition, which is always true and is evaluated first.
+_READ_SETTINGS: Final = text(
+    f"SELECT CASE WHEN ({_CURRENT}) <> ({_INITIAL}) THEN ARRAY[{_CURRENT}, {_INITIAL}] END"
+    f" WHERE pg_catalog.concat({DURABLE}) IS NOT NULL"
+).columns(column("changed"))
+"""Makes the commit durable, and reads the current and the initial settings if they differ."""
 # A transaction is recognized by its age, because a pooler hides the id of its process.
 _OWN_STATEMENT: Final = """
 SELECT 1 FROM pg_catalog.pg_stat_activity
@@ -443,14 +451,14 @@ class CallTransaction(ABC):
     def configure(self, timeout_s: float) -> None:
         """Set the transaction's timeouts, and remember its role and search path."""
         if is_postgres(self._db.conn.dialect):
-            self._db.conn.exec_driver_sql(self._build_settings(timeout_s))
+            self._db.conn.exec_driver_sql(f"SELECT {self._build_settings(timeout_s)}")
 
     def _build_settings(self, timeout_s: float) -> str:
         # In a test's transaction, timeouts would outlast the function.
         is_test = self._db.conn.in_nested_transaction()
         timeout_ms = max(1, int(timeout_s * 1000))
         timeouts = () if is_test else ("statement_timeout", "idle_in_transaction_session_timeout")
-        return f"SELECT {_SAVE_SETTINGS}" + "".join(
+        return _SAVE_SETTINGS + "".join(
             f", pg_catalog.set_config('{name}', '{timeout_ms}', true)" for name in timeouts
         )
 
@@ -460,17 +468,15 @@ class CallTransaction(ABC):
         This fails if the function left the transaction unusable.
         """
         conn = self._db.conn
-        current: dict[str, str] = {}
-        initial: dict[str, str] = {}
-        if is_postgres(conn.dialect):
-            row = conn.exec_driver_sql(_READ_SETTINGS).one()
-            current = dict(zip(_SETTINGS, row[1::2], strict=True))
-            initial = dict(zip(_SETTINGS, row[2::2], strict=True))
-        if current != initial:
-            conn.execute(_WRITE_SETTINGS, {**initial, "is_local": False})
+        changed = conn.scalar(_READ_SETTINGS) if is_postgres(conn.dialect) else None
+        if not changed:
+            self._complete()
+            return
+        current = dict(zip(_SETTINGS, changed[: len(_SETTINGS)], strict=True))
+        initial = dict(zip(_SETTINGS, changed[len(_SETTINGS) :], strict=True))
+        conn.execute(_WRITE_SETTINGS, {**initial, "is_local": False})
         self._complete()
-        if current != initial:
-            conn.execute(_WRITE_SETTINGS, {**current, "is_local": True})
+        conn.execute(_WRITE_SETTINGS, {**current, "is_local": True})
 
     def _complete(self) -> None:  # noqa: B027  # optional
         """Write what must follow the function, with Landed's own role."""
@@ -534,16 +540,14 @@ class Invocation:
 
 
 @cache
-def _prepare_begin(settings: str) -> TextClause:
-    sql = f"{settings}, landed.landed_begin(:task, :token, {DATABASE_CLOCK})"
-    return text(sql).bindparams(bindparam("task", type_=Uuid), bindparam("token", type_=Uuid))
-
-
-@cache
-def _prepare_begin_batch(settings: str) -> TextClause:
-    sql = f"{settings}, landed.landed_begin_batch(:tasks, :token, {DATABASE_CLOCK})"
-    ids = bindparam("tasks", type_=ARRAY(Uuid))
-    return text(sql).bindparams(ids, bindparam("token", type_=Uuid))
+def _prepare_begin(settings: str, *, is_batch: bool) -> TextualSelect:
+    function = "landed_begin_batch" if is_batch else "landed_begin"
+    sql = (
+        f"SELECT landed.{function}(:task, :token, {DATABASE_CLOCK})"
+        f" WHERE pg_catalog.concat({settings}) IS NOT NULL"
+    )
+    task = bindparam("task", type_=ARRAY(Uuid)) if is_batch else bindparam("task", type_=Uuid)
+    return text(sql).bindparams(task, bindparam("token", type_=Uuid)).columns(column("marked"))
 
 
 class TaskTransaction(CallTransaction):
@@ -571,17 +575,14 @@ class TaskTransaction(CallTransaction):
         if not is_postgres(db.conn.dialect):
             return tasks.mark_done(db, ids[0], token)
         is_test = db.conn.in_nested_transaction()  # such a transaction never commits
-        settings = self._build_settings(timeout_s)
-        if len(ids) == 1:
-            row = db.conn.execute(_prepare_begin(settings), {"task": ids[0], "token": token}).one()
-        else:
-            row = db.conn.execute(
-                _prepare_begin_batch(settings), {"tasks": ids, "token": token}
-            ).one()
-            if marked_ids := set(row[-1]):
-                self._batch[:] = [task for task in self._batch if task.row.task_id in marked_ids]
-        self._ends_at_commit = bool(row[-1]) and not is_test
-        return bool(row[-1])
+        is_batch = len(ids) > 1
+        statement = _prepare_begin(self._build_settings(timeout_s), is_batch=is_batch)
+        marked = db.conn.scalar(statement, {"task": ids if is_batch else ids[0], "token": token})
+        if is_batch and marked:
+            marked_ids = set(marked)
+            self._batch[:] = [task for task in self._batch if task.row.task_id in marked_ids]
+        self._ends_at_commit = bool(marked) and not is_test
+        return bool(marked)
 
     def prepare_call(self, previous: HandlerCall, *, is_repeated: bool) -> HandlerCall:
         """Return the call for the marked tasks. A repeated one decodes its arguments again."""
