@@ -48,6 +48,7 @@ from sqlalchemy import (
 from sqlalchemy.exc import DBAPIError, SQLAlchemyError
 from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker
 from sqlalchemy.orm import Session
+from sqlalchemy.util import greenlet_spawn
 
 from landed._internal.errors import StorageError
 from landed._internal.instrumentation import EventCallback, SpanUpdater
@@ -69,6 +70,7 @@ from landed.db.tables import tasks as task_rows
 from landed.worker.definitions.attempt_scope import HandlerError
 from landed.worker.definitions.registry import Handler
 from landed.worker.execution.loaded_task import HandlerCall, LoadedTask, merge_calls
+from landed.worker.execution.spare_connections import SpareConnections
 from landed.worker.store import incidents, tasks
 from landed.worker.transaction.sessions import (
     AsyncHandler,
@@ -86,10 +88,12 @@ _PROBE_LEAD_S: Final = 2.0
 class AtomicCaller:
     """Runs a handler and marks its work as done in the same transaction."""
 
-    def __init__(self, database: Database, *, on_event: EventCallback) -> None:
+    def __init__(
+        self, database: Database, *, on_event: EventCallback, spares: SpareConnections | None = None
+    ) -> None:
         self._database = database
         self._on_event = on_event
-        self._pacer = _ReturnPacer()
+        self._spares = spares
 
     async def run(self, invocation: Invocation) -> bool:
         """Run a task's handler, and commit its changes together with the task's completion.
@@ -126,7 +130,7 @@ class AtomicCaller:
                 return await self._run_on_thread(invocation)
             with invocation.around():
                 return await run_in_session(
-                    invocation, database, on_event=self._on_event, pacer=self._pacer
+                    invocation, database, on_event=self._on_event, spares=self._spares
                 )
 
     async def _run_on_thread(self, invocation: Invocation) -> bool:
@@ -261,27 +265,12 @@ class _Cancellation:
 # the loop that opened them. The completion mark is written through the same connection.
 
 
-class _ReturnPacer:
-    """A throttle that returns database connections to the pool one at a time.
-
-    SQLAlchemy closes returned connections beyond ``pool_size``. When many handlers finish together,
-    the throttle lets new handlers reuse those connections instead of opening new ones.
-    """
-
-    def __init__(self) -> None:
-        self._lock = asyncio.Lock()
-
-    async def wait(self) -> None:
-        """Wait until this caller may return its connection to the pool.
-
-        Callers continue one at a time, and other coroutines run in between.
-        """
-        async with self._lock:
-            await asyncio.sleep(0)
-
-
 async def run_in_session(
-    invocation: Invocation, database: Database, *, on_event: EventCallback, pacer: _ReturnPacer
+    invocation: Invocation,
+    database: Database,
+    *,
+    on_event: EventCallback,
+    spares: SpareConnections | None,
 ) -> bool:
     """Run an async handler in a new session, and mark its task as done in the same transaction.
 
@@ -294,6 +283,8 @@ async def run_in_session(
 
     def begin(sync_session: Session) -> tuple[OuterTransaction, CallTransaction, bool]:
         nonlocal outer
+        if spares is not None:
+            spares.refill_pool()
         outer = OuterTransaction(sync_session)
         transaction, must_call = invocation.begin(database.context.on(outer.conn))
         return outer, transaction, must_call
@@ -314,9 +305,13 @@ async def run_in_session(
             outer_transaction.commit()
 
     async def close() -> None:
-        if outer is not None and is_postgres(outer.conn.dialect):
-            await pacer.wait()
-        await _close_session(session, lambda: outer)
+        try:
+            await session.close()
+        finally:
+            if outer is not None and not (
+                outer.owns_connection and spares and spares.keep(outer.conn)
+            ):
+                await greenlet_spawn(outer.end)
 
     with Deadline(handler.sessions.kw["bind"].sync_engine.engine) as deadline:
         try:
@@ -371,20 +366,17 @@ async def run_discarded(
 
         work(conn, call)
 
+    async def close() -> None:
+        try:
+            await session.close()
+        finally:
+            if outer is not None:
+                await greenlet_spawn(outer.end)
+
     try:
         await session.run_sync(start)
     finally:
-        await asyncio.shield(asyncio.ensure_future(_close_session(session, lambda: outer)))
-
-
-async def _close_session(
-    session: AsyncSession, get_outer: Callable[[], OuterTransaction | None]
-) -> None:
-    try:
-        await session.close()
-    finally:
-        if (transaction := get_outer()) is not None:
-            await session.run_sync(lambda _: transaction.end())
+        await asyncio.shield(asyncio.ensure_future(close()))
 
 
 # --- Landed's statements in a handler's transaction

@@ -48,6 +48,7 @@ from landed.worker.execution.failures import DEFER_US, FailureRecorder, Handling
 from landed.worker.execution.loaded_task import HandlerCall, LoadedTask, merge_calls
 from landed.worker.execution.non_atomic_caller import NonAtomicCaller
 from landed.worker.execution.slots import LONG_S, RECHECK_S, Slots
+from landed.worker.execution.spare_connections import SpareConnections
 from landed.worker.jobs import merge_followers
 from landed.worker.store import incidents, tasks
 from landed.worker.store.claims import (
@@ -197,7 +198,8 @@ class TaskRunner(QueueRunner[Sequence[LoadedTask]]):
         self._registry = registry
         self._loaders = loaders
         self._invocations: dict[Invocation, list[LoadedTask]] = {}
-        self._caller = AtomicCaller(database, on_event=on_event)
+        self._spares = SpareConnections()
+        self._caller = AtomicCaller(database, on_event=on_event, spares=self._spares)
         non_atomic_handlers = [
             handler for handler in handlers if isinstance(handler.function, NonAtomicHandler)
         ]
@@ -671,7 +673,19 @@ class TaskRunner(QueueRunner[Sequence[LoadedTask]]):
 
     # --- Shutdown
 
+    async def run_once(self) -> int:
+        """Run one batch of due tasks, and keep no connection afterwards."""
+        try:
+            return await super().run_once()
+        finally:
+            await self._spares.close()
+
     async def close(self) -> None:
+        """Record the functions that are stuck, and return the application's connections to its pool."""
+        await self._record_stuck()
+        await self._spares.close()
+
+    async def _record_stuck(self) -> None:
         """Count a crash of each task whose thread is stuck."""
         stuck_ids = {self._timed_out[call][0].row.task_id for call in self._find_stuck()}
         # A task's latest call has its current count of attempts.

@@ -313,7 +313,7 @@ class OuterTransaction:
 
     def __init__(self, session: Session) -> None:
         bind = write_bind(session)
-        self._is_connected_here = isinstance(bind, Engine)
+        self.owns_connection = isinstance(bind, Engine)
         self.conn: Connection = bind.connect() if isinstance(bind, Engine) else bind
         is_inner = self.conn.in_transaction()
         self._transaction = self.conn.begin_nested() if is_inner else self.conn.begin()
@@ -325,7 +325,7 @@ class OuterTransaction:
 
     def end(self) -> None:
         """Roll back unless committed, and release the connection."""
-        if self._is_connected_here:
+        if self.owns_connection:
             self.conn.close()
         elif self._transaction.is_active:
             self._transaction.rollback()

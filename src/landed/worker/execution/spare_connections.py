@@ -1,0 +1,80 @@
+"""Keeps the connections of async tasks open between two bursts."""
+
+from __future__ import annotations
+
+import asyncio
+import contextvars
+import time
+from collections import deque
+from contextlib import suppress
+from typing import Final
+
+from sqlalchemy import Connection, QueuePool
+from sqlalchemy.util import greenlet_spawn
+
+from landed.db.connection import is_postgres
+from landed.db.deadlines import deadline_for
+
+_KEEP_S: Final = 2.0
+_CHECK_S: Final = 0.02
+"""The longest that a request waits for a spare connection, if it has exhausted the pool."""
+
+
+class SpareConnections:
+    """Idle connections that the application's pool would close, because it already has ``pool_size``.
+
+    Each goes back when the pool has room, or after ``_KEEP_S``. A task never takes one directly, so the
+    pool still resets and checks a connection between any two uses.
+    """
+
+    def __init__(self) -> None:
+        self._spares: deque[tuple[Connection, float]] = deque()
+        """Each with the monotonic time at which it was kept, oldest first."""
+        self._returning: asyncio.Task[None] | None = None
+
+    def keep(self, conn: Connection) -> bool:
+        """Take over an idle connection if its pool is full. Otherwise return ``False``."""
+        if not _is_pool_full(conn) or conn.closed or conn.invalidated or conn.in_transaction():
+            return False
+        self._spares.append((conn, time.monotonic()))
+        if self._returning is None or self._returning.done():
+            self._returning = asyncio.create_task(
+                self._keep_returning(), name="landed spares", context=contextvars.Context()
+            )
+        return True
+
+    def refill_pool(self) -> None:
+        """Return as many connections as their pool has room for. Call this in a greenlet."""
+        while self._spares and not _is_pool_full(self._spares[-1][0]):
+            _return_to_pool(self._spares.pop()[0])
+
+    async def close(self) -> None:
+        """Return all connections."""
+        if self._returning is not None and not self._returning.done():
+            await greenlet_spawn(self._return_older_than, 0)
+            await self._returning
+
+    async def _keep_returning(self) -> None:
+        while self._spares:
+            await asyncio.sleep(_CHECK_S)
+            await greenlet_spawn(self._return_older_than, _KEEP_S)
+
+    def _return_older_than(self, seconds: float) -> None:
+        self.refill_pool()
+        while self._spares and time.monotonic() - self._spares[0][1] >= seconds:
+            _return_to_pool(self._spares.popleft()[0])
+
+
+def _return_to_pool(conn: Connection) -> None:
+    # Its task has ended, and an error must not fail another one.
+    with suppress(Exception), deadline_for(conn):
+        conn.close()
+
+
+def _is_pool_full(conn: Connection) -> bool:
+    pool = conn.engine.pool
+    return (
+        is_postgres(conn.dialect)
+        and isinstance(pool, QueuePool)
+        and 0 < pool.size() <= pool.checkedin()
+    )
