@@ -4,16 +4,15 @@ from __future__ import annotations
 
 import atexit
 import json
-import logging
 import sys
 import threading
+import time
 from collections import Counter
 from collections.abc import Mapping
 from contextlib import suppress
 from datetime import UTC, datetime
 from enum import StrEnum
 from functools import cache, partial
-from logging.handlers import QueueHandler, QueueListener
 from queue import Full, Queue
 from typing import Final, TextIO
 
@@ -49,6 +48,9 @@ PROVOKED: Final = frozenset(
 WAITING_MAX: Final = 10_000
 """Lines buffered for a slow reader. Further lines are dropped and counted."""
 FLUSHED_WITHIN_S: Final = 1.0
+_GROUP_S: Final = 0.02
+_WRITE_CHARS: Final = 4096
+"""On Linux, a pipe can mix a longer write with those of other processes."""
 
 
 class LogFormat(StrEnum):
@@ -70,7 +72,7 @@ def log_to(
     if form is LogFormat.NONE:
         return ignore_event
     line_of = _json_line if form is LogFormat.JSON else _text_line
-    write = _start_logger().info if out is None else partial(_print, out)
+    write = _start_writer().write if out is None else partial(_print, out)
     logged_ms: dict[str, float] = {}
     suppressed: Counter[str] = Counter()
 
@@ -91,56 +93,55 @@ def log_to(
     return on_event
 
 
-class _DroppingQueueHandler(QueueHandler):
-    """A handler that drops and counts records when its queue is full, so that logging never blocks."""
+class _StderrWriter:
+    """Writes lines on a background thread, and drops and counts them if it falls behind.
 
-    _dropped = 0
+    A lone line is written at once. Those that follow quickly are written together, because waking the
+    thread costs more than formatting a line.
+    """
 
-    def enqueue(self, record: logging.LogRecord) -> None:
+    def __init__(self) -> None:
+        self._lines: Queue[str] = Queue(WAITING_MAX)
+        self._dropped = 0
+        threading.Thread(target=self._run, name="landed log", daemon=True).start()
+        atexit.register(self._flush)
+
+    def write(self, line: str) -> None:
         if self._dropped:
-            record.msg += (
-                f"\n{self._dropped} log lines were dropped because standard error was not read."
-            )
+            line += f"\n{self._dropped} log lines were dropped because standard error was not read."
         try:
-            self.queue.put_nowait(record)
+            self._lines.put_nowait(line)
         except Full:
             self._dropped += 1
         else:
             self._dropped = 0
 
+    def _run(self) -> None:
+        while True:
+            lines = [self._lines.get()]
+            lines += [self._lines.get() for _ in range(self._lines.qsize())]
+            per_write = max(1, _WRITE_CHARS // (1 + max(map(len, lines))))
+            for start in range(0, len(lines), per_write):
+                _print(sys.stderr, "\n".join(lines[start : start + per_write]))
+            for _ in lines:
+                self._lines.task_done()
+            time.sleep(_GROUP_S)
 
-class _StderrListener(QueueListener):
-    """A logging queue listener that writes records directly to standard error.
-
-    A ``StreamHandler`` could hang the process at exit: it holds its lock while blocked on a full
-    pipe, and ``logging.shutdown`` waits for that lock.
-    """
-
-    def handle(self, record: logging.LogRecord) -> None:
-        _print(sys.stderr, record.getMessage())
-
-
-@cache
-def _start_logger() -> logging.Logger:
-    """Return a logger whose lines are written by a background thread."""
-    records: Queue[logging.LogRecord] = Queue(WAITING_MAX)
-    # Outside the logger hierarchy, so that an application's logging setup cannot disable it.
-    logger = logging.Logger("landed.events")  # noqa: LOG001
-    logger.addHandler(_DroppingQueueHandler(records))
-    _StderrListener(records).start()
-
-    @atexit.register
-    def flush() -> None:
-        flusher = threading.Thread(target=records.join, daemon=True)
+    def _flush(self) -> None:
+        flusher = threading.Thread(target=self._lines.join, daemon=True)
         flusher.start()
         flusher.join(FLUSHED_WITHIN_S)
 
-    return logger
+
+@cache
+def _start_writer() -> _StderrWriter:
+    return _StderrWriter()
 
 
 def _print(out: TextIO, line: str) -> None:
-    with suppress(OSError):  # a closed pipe must not stop the process
-        print(line, file=out, flush=True)
+    with suppress(OSError, ValueError):  # a closed pipe or file must not stop the process
+        out.write(f"{line}\n")
+        out.flush()
 
 
 def _json_line(at: str, name: str, fields: Mapping[str, object]) -> str:
@@ -155,5 +156,5 @@ def _text_line(at: str, name: str, fields: Mapping[str, object]) -> str:
 
 def _quote_if_needed(value: object) -> str:
     text = str(value)
-    is_plain = text and text.isprintable() and not any(c in text for c in ' "=')
+    is_plain = text and text.isprintable() and not (" " in text or '"' in text or "=" in text)
     return text if is_plain else json.dumps(text)
