@@ -191,6 +191,10 @@ class QueueRunner(ABC, Generic[T]):
         self._is_isolated = bool(claims) and not fresh_claims and not self.held
         return claims[:1] if self._is_isolated else fresh_claims
 
+    def take_follow_up(self) -> bool:
+        """Return whether a task that has ended since the last call may have enqueued or unblocked another."""
+        return True
+
     def is_paused(self, function: str) -> bool:
         """Return whether an operator has paused the tasks with this name.
 
@@ -676,9 +680,10 @@ class Dispatcher:
 
     def _on_finished(self, runner: QueueRunner[Any]) -> None:
         # The task may have enqueued others. While more of its queue are running, one claim serves several.
+        has_follow_up = runner.take_follow_up()
         if not runner.held or runner._can_refill():
             self._run.dispatcher.wake()
-        else:
+        elif has_follow_up or runner._backlog == set():  # otherwise a refill follows
             self._run.dispatcher.wake_later()
         self._run.loops.wake_debounced()
         self._notify_remote()

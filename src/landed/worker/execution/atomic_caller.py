@@ -170,6 +170,7 @@ class AtomicCaller:
                 if must_call:
                     call = invocation.call
                     tx = Tx(db, cause=call.cause, event=call.event, finish=finish)
+                    invocation.tx = tx
                     # A function with a session calls `finish` and commits before it returns here.
                     _call_function(invocation, partial(invocation.handler.function, tx))
             except DBAPIError as e:
@@ -299,6 +300,7 @@ async def run_in_session(
             db = database.context.on(outer_transaction.conn)
             call = invocation.call
             tx = Tx(db, cause=call.cause, event=call.event, session=sync_session, finish=finish)
+            invocation.tx = tx
             _call_function(invocation, partial(handler, session, tx))
         else:
             finish()
@@ -491,6 +493,8 @@ class Invocation:
     """The monotonic time at which the timeout ends."""
     deadline: Deadline | None = None
     """The deadline of its connection, once the function has started."""
+    tx: Tx | None = None
+    """Its transaction, once the function has started."""
     is_committing: bool = False
     """Whether only the commit remains, so that a failure may have an unknown outcome."""
     probe: asyncio.Future[bool] | None = None

@@ -196,6 +196,7 @@ class TaskRunner(QueueRunner[Sequence[LoadedTask]]):
             {handler.scopes[0]: handler.limits.concurrency for handler in handlers}
         )
         self._registry = registry
+        self._has_follow_up = False
         self._loaders = loaders
         self._invocations: dict[Invocation, list[LoadedTask]] = {}
         self._spares = SpareConnections()
@@ -239,10 +240,14 @@ class TaskRunner(QueueRunner[Sequence[LoadedTask]]):
 
     async def work(self, item: Sequence[LoadedTask]) -> None:
         """Run the tasks of one slot. That is a single task, unless its function has ``batch=``."""
+        task = item[0]
         if len(item) == 1:
-            await self.run_task(item[0])
+            await self.run_task(task)
         else:
             await self._run_batches(item)
+        limits = task.handler.limits
+        if task.row.order_key is not None or limits.batch or limits.concurrency:
+            self._has_follow_up = True
 
     async def run_task(self, task: LoadedTask) -> None:
         """Run one loaded task: wait for a slot, run its transaction, and record how the attempt ended."""
@@ -272,6 +277,7 @@ class TaskRunner(QueueRunner[Sequence[LoadedTask]]):
                     outcome = "done" if has_run else "skipped"
                 except Exception as e:  # noqa: BLE001  # every failure is classified
                     outcome = await self._record_failure(task, invocation, e, started_ms)
+                self._has_follow_up |= invocation.tx is not None and invocation.tx.has_written
             scope.report(partial(self._report_outcome, [task], outcome, started_ms))
 
     def _can_start(self, task: LoadedTask, *, has_slot: bool) -> bool:
@@ -371,6 +377,7 @@ class TaskRunner(QueueRunner[Sequence[LoadedTask]]):
     def _report_outcome(self, batch: Sequence[LoadedTask], outcome: str, started_ms: float) -> None:
         """Emit the metric and the log line of each task's attempt."""
         seconds = (self.database.monotonic_ms() - started_ms) / 1000
+        self._has_follow_up |= outcome != "done"
         name = batch[0].handler.name
         kind = "job" if batch[0].row.kind == "job" else "handler"
         for task in batch:
@@ -589,6 +596,12 @@ class TaskRunner(QueueRunner[Sequence[LoadedTask]]):
             (claim.function, claim.token, claim.slot or claim.task_id) for claim in self._leases
         }
         return self._slots.request(Counter(function for function, _, _ in slots))
+
+    def take_follow_up(self) -> bool:
+        """Return whether a task has failed, enqueued work, or freed a key or a limit since the last call."""
+        has_follow_up = self._has_follow_up
+        self._has_follow_up = False
+        return has_follow_up
 
     def choose(self, claims: Sequence[Claim]) -> Sequence[Claim]:
         """Select which claimed tasks to run, with at most one suspected of crashing workers.

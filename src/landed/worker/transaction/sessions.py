@@ -262,6 +262,8 @@ class Tx:
         self.db = db
         self.cause = cause
         self.event = event
+        self.has_written = False
+        """Whether work was enqueued or changed in it."""
         self.finish = finish
         """The worker's last writes before it commits a handler. ``None`` in a dry run, which never commits."""
         if event is not None and cause.ids is not None:  # a transaction may be retried
@@ -274,6 +276,7 @@ class Tx:
         A deadlock or serialization failure raises ``RetryTransactionError``.
         """
         check_outside_projection("enqueue or change jobs, effects or messages")
+        self.has_written = True
         try:
             if self._session is not None and self._session.in_nested_transaction():
                 # emits the pending SAVEPOINT, which must cover this write
