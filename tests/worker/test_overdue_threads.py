@@ -8,12 +8,13 @@ import pytest
 
 from tests.worker.virtual_time import Fleet
 
-HELD_BACK = "is held back by calls that do not end"
+HELD_BACK = "held back by calls that do not end"
 FOREVER_S = 3000
 
 
 async def read_summaries(fleet: Fleet) -> list[str]:
-    return [incident["summary"] for incident in await fleet.incidents()]
+    """Return the summary of each open incident, without its "is" or "are"."""
+    return [incident["summary"].partition(" ")[2] for incident in await fleet.incidents()]
 
 
 def count_starts(fleet: Fleet) -> int:
@@ -74,10 +75,11 @@ def test_a_function_has_at_most_eight_overdue_threads_and_others_continue(simula
 
 def test_work_that_another_worker_runs_opens_no_incident(simulate):
     async def story(fleet: Fleet) -> None:
-        await fleet.start()
         for key in range(8):
-            await fleet.begin("limited", key, seconds=FOREVER_S)
-        await asyncio.sleep(4)
+            fleet.enqueue("limited", key, seconds=FOREVER_S)
+        await fleet.start()
+        await asyncio.sleep(30)
+        assert count_starts(fleet) == 8
         await fleet.start()
         for key in range(8, 20):
             await fleet.begin("limited", key, seconds=0)
@@ -108,7 +110,7 @@ def test_liveness_fails_only_in_a_separate_worker_that_has_run_nothing(simulate,
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("lifetime_s", "state"), [(70, "failed"), (20, "pending")])
+@pytest.mark.parametrize(("lifetime_s", "state"), [(70, "parked"), (20, "pending")])
 def test_retries_end_if_only_restarts_stop_the_threads_of_a_task(simulate, lifetime_s, state):
     async def story(fleet: Fleet) -> None:
         fleet.enqueue("limited", 1, seconds=FOREVER_S)

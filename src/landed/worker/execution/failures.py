@@ -17,6 +17,9 @@ from functools import partial
 from pathlib import Path
 from types import FrameType
 from typing import Final, NamedTuple
+from uuid import UUID
+
+from sqlalchemy import select
 
 from landed._internal.config import log_exception, prepare_error
 from landed._internal.errors import StorageError
@@ -31,6 +34,7 @@ from landed._internal.task_errors import (
 )
 from landed.db.connection import AppConnection, is_lock_timeout, jittered_delay_us
 from landed.db.database import Database
+from landed.db.tables import tasks as task_rows
 from landed.worker.definitions.signatures import TIMEOUT_S
 from landed.worker.dispatch.dispatcher import LEASE_S
 from landed.worker.execution.loaded_task import LoadedTask
@@ -227,21 +231,33 @@ class FailureRecorder:
             await self._database.transact(write)
         self._report(task, error)
 
-    def record_held_back(self, db: AppConnection, task: LoadedTask, *, delay_s: float) -> None:
+    def record_held_back(
+        self,
+        db: AppConnection,
+        task: LoadedTask,
+        *,
+        delay_s: float = 0,
+        previous_id: UUID | None = None,
+    ) -> None:
         """Put back a task that overdue threads keep from starting, without counting an attempt.
 
-        Only a repeat opens an incident, because another worker may run the task.
+        Only a repeat opens an incident, because another worker may run the task. It is also a repeat if
+        the task ``previous_id``, which was held back before, has not run since.
         """
         task_id = task.row.task_id
         if not claims.lock_held(db.conn, [task.claim]):
             return
+        has_id = task_rows.c.task_id.in_([task_id, previous_id or task_id])
+        is_repeat = (
+            _HELD_BACK in db.conn.scalars(select(task_rows.c.last_error).where(has_id)).all()
+        )
         tasks.record_failure(db.conn, task_id, _HELD_BACK, attempts=0, keeps_place=True)
         if delay_s:
             claims.postpone(db, task.claim, delay_us=int(delay_s * 1_000_000))
         claims.release(db.conn, [task.claim])
         # Replacing that incident would restart the time after which retries end.
         is_reported = incidents.is_open(db.conn, kind=STILL_FAILING, subject_id=str(task_id))
-        if task.row.last_error == _HELD_BACK and not is_reported:
+        if is_repeat and not is_reported:
             cause = incidents.cause_digest(incidents.HELD_BACK, task.handler.function_name)
             failure = TaskFailure(f"{_HELD_BACK} in the worker {self._owner}.", None, cause)
             incidents.open_incident(db, _build_incident(task, incidents.HELD_BACK, failure))

@@ -187,6 +187,7 @@ class TaskRunner(QueueRunner[Sequence[LoadedTask]]):
         self._threads = OverdueThreads(self._on_thread_end)
         self._timed_out: dict[Invocation, list[LoadedTask]] = {}
         """The atomic calls whose threads are overdue."""
+        self._last_held_back: dict[str, Claim] = {}
         self._held_back_since_s = math.inf
         self._held_back_until_s = -math.inf
         self._slots = Slots(
@@ -568,7 +569,11 @@ class TaskRunner(QueueRunner[Sequence[LoadedTask]]):
         if count < PER_FUNCTION_MAX:
             return partial(self._failures.record_held_back, task=task, delay_s=RECHECK_S)
         self._slots.leave_to_others(task.handler)
-        return partial(self._failures.record_held_back, task=task, delay_s=0)
+        # Tenants and equal due times can make each claim return another task.
+        previous = self._last_held_back.get(function, task.claim)
+        self._last_held_back[function] = task.claim
+        previous_id = None if previous.token == task.claim.token else previous.task_id
+        return partial(self._failures.record_held_back, task=task, previous_id=previous_id)
 
     def held_back_since_s(self) -> float:
         """Return the monotonic time since which overdue threads hold back due work, or ``math.inf``."""
