@@ -23,7 +23,7 @@ _CHECK_S: Final = 0.02
 class SpareConnections:
     """Idle connections that the application's pool would close, because it already has ``pool_size``.
 
-    Each goes back when the pool has room, or after ``_KEEP_S``. A task never takes one directly, so the
+    Each goes back when the pool is empty, or after ``_KEEP_S``. A task never takes one directly, so the
     pool still resets and checks a connection between any two uses.
     """
 
@@ -44,7 +44,11 @@ class SpareConnections:
         return True
 
     def refill_pool(self) -> None:
-        """Return as many connections as their pool has room for. Call this in a greenlet."""
+        """Return as many connections as fit, if the pool is empty. Call this in a greenlet."""
+        # Any sooner, a request would find the pool full when it returns its own connection.
+        pool = self._spares[-1][0].engine.pool if self._spares else None
+        if not isinstance(pool, QueuePool) or pool.checkedin():
+            return
         while self._spares and not _is_pool_full(self._spares[-1][0]):
             _return_to_pool(self._spares.pop()[0])
 
