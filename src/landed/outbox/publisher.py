@@ -219,7 +219,7 @@ class Publisher(QueueRunner[claims.Claim]):
             self._outage = result
             self._paused_until_ms = max(self._paused_until_ms, until_ms)
         elif result.kind == "gone":  # the next claim reads the stored pause
-            self._set_paused(self._paused | {self.queue})
+            self.set_paused(self._paused | {self.queue})
         elif result.kind == "failed" and result.retry_after is not None:
             until_ms = ended_ms + to_seconds(result.retry_after) * 1000
             self._paused_until_ms = max(self._paused_until_ms, until_ms)

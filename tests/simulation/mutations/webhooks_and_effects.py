@@ -375,7 +375,7 @@ def rate_not_shared(swap: Swap) -> None:
 
 @_rule("A worker starts no paused work", "it ignores every pause", "paused_work_does_not_begin")
 def pause_ignored(swap: Swap) -> None:
-    swap(QueueRunner, "_set_paused", lambda *args: False)
+    swap(QueueRunner, "set_paused", lambda *args: False)
 
 
 @_rule(

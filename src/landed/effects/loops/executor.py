@@ -201,7 +201,7 @@ class Executor(ApiLoop[AttemptToSend]):
         self._is_round_robin = bool(declared_api.rate_limit or declared_api.concurrency)
         self._turns_by_start: dict[str, int] = {}
         """The place of each function in the order of their last starts, from 1."""
-        hosts.on_moved = lambda: self.on_capacity()  # noqa: PLW0108  # replaced later
+        hosts.on_moved = self.on_capacity
 
     def capacity(self) -> claims.ClaimRequest:
         """Return how many effects this worker may dequeue now without exceeding its limits.

@@ -86,7 +86,7 @@ class ConditionalLoop(ABC):
 
 
 class QueueRunner(ABC, Generic[T]):
-    """The base class for the part of a worker that loads and runs the tasks of one queue.
+    """The base class for the part of a worker that owns one queue's claims and leases, and runs its tasks.
 
     Args:
         name: The queue's name.
@@ -111,8 +111,6 @@ class QueueRunner(ABC, Generic[T]):
         self.name = name
         self.database = database
         self.owner = owner
-        self.on_capacity: Notify = notify_nobody
-        """Call this when capacity has become free although no task has finished."""
         self.takeover_wait_s = 0.0
         """How long a running worker leaves a task whose lease has expired to its previous worker."""
         self._taking_over: set[str] = set()
@@ -131,7 +129,14 @@ class QueueRunner(ABC, Generic[T]):
         self.limits = self.create_limits({})
         """Each claimed task takes a slot of these before it is loaded."""
         self._abandoned: list[Claim] = []
-        self._is_claiming = False
+        self._worker_run: WorkerRun | None = None
+        """Set while a dispatcher serves this queue."""
+        self._notify_remote: Notify = notify_nobody
+        self._request: ClaimRequest | None = None
+        """This queue's part of the dispatcher's claim in progress."""
+        self._groups: set[asyncio.Task[None]] = set()
+        """Each loads and runs the tasks of one claim."""
+        self._loaded = Signal()
         self._is_loading = False
         self._has_missed_claim = False
         """Whether the dispatcher was woken, perhaps for a new task, while this runner was loading."""
@@ -152,6 +157,11 @@ class QueueRunner(ABC, Generic[T]):
     def is_working_on(self, claim: Claim) -> bool:
         """Return whether a claimed task still counts against its concurrency limits."""
         return claim in self._leases
+
+    @property
+    def is_running(self) -> bool:
+        """Whether a shutdown has an item to wait for."""
+        return bool(self._running)
 
     def idle_since_s(self) -> float:
         """Return the monotonic time since which no task has run, or ``math.inf`` if one is running."""
@@ -255,7 +265,7 @@ class QueueRunner(ABC, Generic[T]):
         request = await self._tenant_turns.plan(self.database, request)
         claimed = await _claim(self.database, {self.name: request}, self.owner)
         self._has_more = claimed.has_more
-        if self._set_paused(claimed.paused) and not claimed.claims:
+        if self.set_paused(claimed.paused) and not claimed.claims:
             return await self.take(limit)
         ordered_claims = self._tenant_turns.record(request, claimed.claims)
         runnable_claims = await self._select_runnable(ordered_claims)
@@ -271,14 +281,13 @@ class QueueRunner(ABC, Generic[T]):
             # Anything beside a task would open its savepoint inside one of the task's own.
             items = await self.take()
             for item in items:
-                await self._run_all([item], notify_nobody)
+                await self._run_all([item])
         else:
             async with self._renewing_leases():
                 items = await self.take()
-                await self._run_all(items, notify_nobody)
-        if self._abandoned:
-            with suppress(StorageError):  # the next call tries again
-                await self._release_abandoned()
+                await self._run_all(items)
+        with suppress(StorageError):  # the next call tries again
+            await self.release_abandoned()
         return sum(len(self.claims_of(item)) for item in items) or int(self._has_more)
 
     async def release(self, claims: Sequence[Claim]) -> None:
@@ -301,7 +310,115 @@ class QueueRunner(ABC, Generic[T]):
             renew_leases = partial(renew, claims=list(self._leases), lease_us=lease_us)
             await self.database.transact(renew_leases, is_atomic=False)
 
-    # --- Internals, shared with the dispatcher ----------------------------------------------------
+    def on_capacity(self) -> None:
+        """Claim again if tasks are waiting. Call this when capacity is free although no task has finished."""
+        if self._worker_run is not None and self._can_refill():
+            self._worker_run.dispatcher.wake()
+
+    # --- What the dispatcher calls, in this order -------------------------------------------------
+
+    @asynccontextmanager
+    async def serving(self, worker_run: WorkerRun, notify_remote: Notify) -> AsyncIterator[None]:
+        """Renew this queue's leases in the block, and wake the worker when tasks finish."""
+        self._worker_run = worker_run
+        self._notify_remote = notify_remote
+        try:
+            async with self._renewing_leases():
+                yield
+        finally:
+            self._worker_run = None
+
+    def begin_claim(self) -> bool:
+        """Return whether this queue takes part in the next claim. ``end_claim`` follows either way."""
+        self._has_missed_claim = self._is_loading
+        self._request = self._build_request()
+        if self._request is None:
+            self._backlog = None
+        return self._request is not None
+
+    async def release_abandoned(self) -> bool:
+        """Try to release the tasks that were given up, and return whether there were any."""
+        claims = list(self._abandoned)
+        if claims:
+            release_leases = partial(release_abandoned, claims=claims)
+            self._abandoned[: len(claims)] = await self.database.transact(
+                release_leases, is_atomic=False
+            )
+        return bool(claims)
+
+    async def plan_claim(self) -> ClaimRequest:
+        """Return this queue's part of the claim, with the tenants whose turn it is."""
+        assert self._request is not None
+        self._request = await self._tenant_turns.plan(self.database, self._request)
+        return self._request
+
+    def set_paused(self, paused: frozenset[str]) -> bool:
+        """Store the paused scopes, and return whether one was resumed."""
+        previously_paused = self._paused
+        self._paused = paused
+        return bool(previously_paused - paused)
+
+    def end_claim(self, claims: Sequence[Claim]) -> float | None:
+        """Start the claimed tasks. Without any, return the seconds until a limit allows more, or ``None``."""
+        request = self._request
+        self._request = None
+        if request is not None:
+            self._remember_backlog(request, claims)
+            claims = self._tenant_turns.record(request, claims)
+        if claims:
+            self._is_loading = True
+            group = asyncio.create_task(self._load_and_run(claims))
+            self._groups.add(group)
+            group.add_done_callback(self._groups.discard)
+            return None
+        wait_s = None if self._backlog == set() else self._wait_s()
+        self.on_capacity()  # tasks may have finished during the claim
+        return wait_s
+
+    async def wind_down(self, stopped_s: float) -> None:
+        """Wait for each running item for its grace period from the loop time ``stopped_s``, and cut off the rest."""
+        assert self._worker_run is not None
+        grace = self._worker_run.grace
+        # An effect's attempt begins while it is being loaded.
+        with suppress(TimeoutError):
+            async with asyncio.timeout(grace.short_s):
+                while self._is_loading:
+                    await self._loaded.next.wait()
+        while self._running:
+            async with asyncio.TaskGroup() as group:
+                for task, item in self._running.items():
+                    group.create_task(self._wind_down(task, item, grace, stopped_s))
+
+    def cancel_all(self) -> list[asyncio.Task[None]]:
+        """Cancel all that is loading or running, and return the cancelled tasks."""
+        assert self._worker_run is not None
+        for task, item in self._running.items():
+            self._cancel(task, item, self._worker_run.grace)
+        for group in self._groups:
+            group.cancel()
+        return [*self._running, *self._groups]
+
+    # --- Internals --------------------------------------------------------------------------------
+
+    async def _load_and_run(self, claims: Sequence[Claim]) -> None:
+        assert self._worker_run is not None
+        dispatcher = self._worker_run.dispatcher
+        try:
+            claims = await self._select_runnable(claims)
+            items = await self._load(claims)
+        except Exception as e:  # noqa: BLE001  # one queue's failure must not stop the others
+            report_failure(self._on_event, self.name, e)
+            self.abandon(claims, e)
+            return
+        finally:
+            self._is_loading = False
+            self._loaded.wake()
+        # Loading may have finished the head of an order key, or used up a rate limit.
+        if (claims and not items) or not self.held or self._wait_s() is not None:
+            dispatcher.wake_later()
+        if claims or self._has_missed_claim:
+            self.on_capacity()
+        await self._run_all(items, self.takeover_wait_s)
 
     def _build_request(self) -> ClaimRequest | None:
         if self._is_loading or (self._is_isolated and self.held):
@@ -329,14 +446,8 @@ class QueueRunner(ABC, Generic[T]):
         """Return the seconds until more tasks may run although none has finished, or ``None``."""
         return min(filter(None, (self.paused_for_s(), self.limits.wait_s())), default=None)
 
-    def _set_paused(self, paused: frozenset[str]) -> bool:
-        """Store the paused scopes, and return whether one was resumed."""
-        previously_paused = self._paused
-        self._paused = paused
-        return bool(previously_paused - paused)
-
-    def _remember_backlog(self, request: ClaimRequest | None, claims: Sequence[Claim]) -> None:
-        if request is None or len(claims) >= request.limit:
+    def _remember_backlog(self, request: ClaimRequest, claims: Sequence[Claim]) -> None:
+        if len(claims) >= request.limit:
             self._backlog = None
             return
         counts = Counter(claim.function for claim in claims)
@@ -344,7 +455,9 @@ class QueueRunner(ABC, Generic[T]):
 
     def _can_refill(self) -> bool:
         """Return whether tasks may still be waiting and this worker has room to take more."""
-        if self._is_claiming or self._backlog == set():
+        # Capacity that becomes free during a claim is checked after it. A wake-up for it would cause a
+        # second claim at once, which this runner could not use.
+        if self._request is not None or self._backlog == set():
             return False
         request = self._build_request()
         if request is None:
@@ -376,8 +489,8 @@ class QueueRunner(ABC, Generic[T]):
             self.held.update(claim.function for claim in self.claims_of(item))
         return items
 
-    async def _run_all(self, items: Sequence[T], on_finished: Notify, wait_s: float = 0) -> None:
-        tasks = [asyncio.create_task(self._run(item, on_finished, wait_s)) for item in items]
+    async def _run_all(self, items: Sequence[T], wait_s: float = 0) -> None:
+        tasks = [asyncio.create_task(self._run(item, wait_s)) for item in items]
         for task, item in zip(tasks, items, strict=True):
             self._track(task, item)
         try:
@@ -417,7 +530,7 @@ class QueueRunner(ABC, Generic[T]):
         self._on_event("worker.cut_off", {"queue": self.name, "count": len(self.claims_of(item))})
         task.cancel()
 
-    async def _run(self, item: T, on_finished: Notify, wait_s: float) -> None:
+    async def _run(self, item: T, wait_s: float) -> None:
         claims = self.claims_of(item)
         try:
             if wait_s and claims[0].expired_leases and claims[0].function not in self._taking_over:
@@ -430,7 +543,20 @@ class QueueRunner(ABC, Generic[T]):
             self._leases.difference_update(claims)
             self._finished_at_s = time.monotonic()
             self.held -= Counter(claim.function for claim in claims)
-            on_finished()
+            self._on_finished()
+
+    def _on_finished(self) -> None:
+        worker_run = self._worker_run
+        if worker_run is None:
+            return
+        # The task may have enqueued others. While more of its queue are running, one claim serves several.
+        has_follow_up = self.take_follow_up()
+        if not self.held or self._can_refill():
+            worker_run.dispatcher.wake()
+        elif has_follow_up or self._backlog == set():  # otherwise a refill follows
+            worker_run.dispatcher.wake_later()
+        worker_run.loops.wake_debounced()
+        self._notify_remote()
 
     @asynccontextmanager
     async def _renewing_leases(self) -> AsyncIterator[None]:
@@ -446,13 +572,6 @@ class QueueRunner(ABC, Generic[T]):
             await asyncio.sleep(self._lease_s / _RENEWALS)
             with suppress(StorageError):  # the next renewal follows, or another worker takes over
                 await self.renew()
-
-    async def _release_abandoned(self) -> None:
-        claims = list(self._abandoned)
-        release_leases = partial(release_abandoned, claims=claims)
-        self._abandoned[: len(claims)] = await self.database.transact(
-            release_leases, is_atomic=False
-        )
 
 
 async def _claim(database: Database, requests: ClaimRequests, owner: str) -> ClaimResult:
@@ -501,8 +620,6 @@ class Dispatcher:
         self._run = worker_run
         self._on_event = on_event
         self._notify_remote = notify_remote
-        self._batches: set[asyncio.Task[None]] = set()
-        self._loaded = Signal()
         self._release_from_s = 0.0
         self._claimed_at_s = 0.0
 
@@ -550,9 +667,8 @@ class Dispatcher:
     async def _serve_queues(self) -> None:
         async with AsyncExitStack() as stack:
             for runner in self._runners:
-                runner.on_capacity = partial(self._refill, runner)
-                await stack.enter_async_context(runner._renewing_leases())
-            stack.push_async_callback(self._cancel_batches)
+                await stack.enter_async_context(runner.serving(self._run, self._notify_remote))
+            stack.push_async_callback(self._cancel_all)
             while not self._run.is_stopping:
                 wakeup = self._run.dispatcher.next
                 with self._run.round("dispatcher"):
@@ -564,126 +680,47 @@ class Dispatcher:
             await self._wind_down()
 
     async def _wind_down(self) -> None:
-        """Wait for each running item for as long as its grace period, and cut off the rest."""
         stopped_s = asyncio.get_running_loop().time()
-        grace = self._run.grace
-        # An effect's attempt begins while it is being loaded.
-        with suppress(TimeoutError):
-            async with asyncio.timeout(grace.short_s):
-                while any(runner._is_loading for runner in self._runners):
-                    await self._loaded.next.wait()
-        while any(runner._running for runner in self._runners):
+        runners = self._runners
+        while runners:
             async with asyncio.TaskGroup() as group:
-                for runner in self._runners:
-                    for task, item in runner._running.items():
-                        group.create_task(runner._wind_down(task, item, grace, stopped_s))
+                for runner in runners:
+                    group.create_task(runner.wind_down(stopped_s))
+            # A slow load may have ended during the wait for another queue.
+            runners = [runner for runner in self._runners if runner.is_running]
 
-    async def _cancel_batches(self) -> None:
+    async def _cancel_all(self) -> None:
         """Cancel all that remains. Work is still running only if the worker itself was cancelled."""
-        remaining = set(self._batches)
-        for runner in self._runners:
-            for task, item in runner._running.items():
-                runner._cancel(task, item, self._run.grace)
-                remaining.add(task)
-        for batch in self._batches:
-            batch.cancel()
-        await asyncio.gather(*remaining, return_exceptions=True)
+        cancelled = [task for runner in self._runners for task in runner.cancel_all()]
+        await asyncio.gather(*cancelled, return_exceptions=True)
 
     async def _dispatch(self) -> float:
         """Claim tasks from all queues and start them. Return the seconds until the next poll."""
         started_s = asyncio.get_running_loop().time()
-        requests: dict[str, ClaimRequest] = {}
-        for runner in self._runners:
-            runner._has_missed_claim = runner._is_loading
-            if (request := runner._build_request()) is not None:
-                requests[runner.name] = request
-                # Capacity that becomes free during the claim is checked after it. A wake-up for it
-                # would cause a second claim at once, which this runner could not use.
-                runner._is_claiming = True
-            else:
-                runner._remember_backlog(None, ())
-        claims: Sequence[Claim] = ()
+        claiming = [runner for runner in self._runners if runner.begin_claim()]
+        by_queue: dict[str, list[Claim]] = defaultdict(list)
         waits: list[float | None] = [self._run.poll_s]
         try:
             if started_s >= self._release_from_s:
                 await self._release_abandoned(started_s)
             # A worker without capacity still has to learn of a pause.
-            if requests or started_s - self._claimed_at_s > self._run.poll_s / 2:
-                await self._plan_turns(requests)
+            if claiming or started_s - self._claimed_at_s > self._run.poll_s / 2:
+                requests = {runner.name: await runner.plan_claim() for runner in claiming}
                 self._claimed_at_s = started_s
-                owner = self._runners[0].owner
-                claims, next_due_s, paused, _ = await _claim(self._database, requests, owner)
-                wait_for_due_s = next_due_s
-                for runner in self._runners:
-                    if runner._set_paused(paused):  # a resumed scope may have due tasks
-                        wait_for_due_s = 0
-                waits.append(wait_for_due_s)
+                claimed = await _claim(self._database, requests, self._runners[0].owner)
+                for claim in claimed.claims:
+                    by_queue[claim.queue].append(claim)
+                # A resumed scope may have due tasks.
+                resumed = [runner.set_paused(claimed.paused) for runner in self._runners]
+                waits.append(0 if any(resumed) else claimed.next_due_s)
         except Exception as e:  # noqa: BLE001  # the next poll follows
             report_failure(self._on_event, "dispatcher", e)
-        finally:
-            for runner in self._runners:
-                runner._is_claiming = False
-        by_queue: dict[str, list[Claim]] = defaultdict(list)
-        for claim in claims:
-            by_queue[claim.queue].append(claim)
-        for runner in self._runners:
-            own_claims: Sequence[Claim] = by_queue.get(runner.name, ())
-            if runner.name in requests:
-                runner._remember_backlog(requests[runner.name], own_claims)
-                own_claims = runner._tenant_turns.record(requests[runner.name], own_claims)
-            if own_claims:
-                runner._is_loading = True
-                batch = asyncio.create_task(self._run_batch(runner, own_claims))
-                self._batches.add(batch)
-                batch.add_done_callback(self._batches.discard)
-            elif runner._backlog != set():
-                waits.append(runner._wait_s())
-                self._refill(runner)  # tasks may have finished during the claim
+        waits += [runner.end_claim(by_queue.get(runner.name, ())) for runner in self._runners]
         if by_queue:
             await asyncio.sleep(0)  # a runner that loads without a query can join the next claim
         return min(wait_s for wait_s in waits if wait_s is not None)
 
-    async def _plan_turns(self, requests: dict[str, ClaimRequest]) -> None:
-        for runner in self._runners:
-            if runner.name in requests:
-                requests[runner.name] = await runner._tenant_turns.plan(
-                    self._database, requests[runner.name]
-                )
-
     async def _release_abandoned(self, now_s: float) -> None:
         for runner in self._runners:
-            if runner._abandoned:
-                await runner._release_abandoned()
+            if await runner.release_abandoned():
                 self._release_from_s = now_s + self._run.poll_s  # a task may fail again at once
-
-    async def _run_batch(self, runner: QueueRunner[T], claims: Sequence[Claim]) -> None:
-        try:
-            claims = await runner._select_runnable(claims)
-            items = await runner._load(claims)
-        except Exception as e:  # noqa: BLE001  # one queue's failure must not stop the others
-            report_failure(self._on_event, runner.name, e)
-            runner.abandon(claims, e)
-            return
-        finally:
-            runner._is_loading = False
-            self._loaded.wake()
-        # Loading may have finished the head of an order key, or used up a rate limit.
-        if (claims and not items) or not runner.held or runner._wait_s() is not None:
-            self._run.dispatcher.wake_later()
-        if claims or runner._has_missed_claim:
-            self._refill(runner)
-        await runner._run_all(items, partial(self._on_finished, runner), runner.takeover_wait_s)
-
-    def _refill(self, runner: QueueRunner[Any]) -> None:
-        if runner._can_refill():
-            self._run.dispatcher.wake()
-
-    def _on_finished(self, runner: QueueRunner[Any]) -> None:
-        # The task may have enqueued others. While more of its queue are running, one claim serves several.
-        has_follow_up = runner.take_follow_up()
-        if not runner.held or runner._can_refill():
-            self._run.dispatcher.wake()
-        elif has_follow_up or runner._backlog == set():  # otherwise a refill follows
-            self._run.dispatcher.wake_later()
-        self._run.loops.wake_debounced()
-        self._notify_remote()
