@@ -252,7 +252,8 @@ class TaskRunner(QueueRunner[Sequence[LoadedTask]]):
 
     async def run_task(self, task: LoadedTask) -> None:
         """Run one loaded task: wait for a slot, run its transaction, and record how the attempt ended."""
-        async with self._slots.occupy(task.handler) as has_slot:
+        has_tenant = task.row.tenant is not None
+        async with self._slots.occupy(task.handler, has_tenant=has_tenant) as has_slot:
             if not self._can_start(task, has_slot=has_slot):
                 await self.release([task.claim])
                 return

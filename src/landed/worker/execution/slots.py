@@ -34,8 +34,8 @@ RECHECK_S: Final = 5.0
 """How often a worker checks whether the work that its overdue threads hold back is still waiting."""
 
 
-def _choose_depth(task_s: float) -> int:
-    if task_s < _INSTANT_S:
+def _choose_depth(task_s: float, *, has_tenant: bool) -> int:
+    if task_s < _INSTANT_S and not has_tenant:  # another tenant would wait for all of them
         return _INSTANT_DEPTH
     return _QUICK_DEPTH if task_s < _QUICK_S else _DEPTH
 
@@ -168,7 +168,8 @@ class Slots:
                 total += room * function.batch
             else:
                 share = max(2, function.depth * self._concurrency // competitors)
-                room = share - held_count if held_count <= share // 2 else 0  # refill in batches
+                refill_at = share * min(function.depth - 1, _QUICK_DEPTH) // function.depth
+                room = share - held_count if held_count <= refill_at else 0  # refill in batches
             if self._is_held_back(function):
                 room = 1  # shows whether work is waiting, and is then put back
             if now_s < function.left_to_others_until_s and not self._can_start(function):
@@ -180,7 +181,7 @@ class Slots:
         return ClaimRequest(limit=total, limits=limits, batches=batches)
 
     @asynccontextmanager
-    async def occupy(self, handler: Handler) -> AsyncIterator[bool]:
+    async def occupy(self, handler: Handler, *, has_tenant: bool = False) -> AsyncIterator[bool]:
         """Wait until the concurrency limit allows a task to run, and count it as running within the block.
 
         Yield ``False`` if the task may not start.
@@ -198,7 +199,7 @@ class Slots:
             started_s = loop.time()
             yield has_slot
             if has_slot and function.concurrency is None and not self._is_serial:
-                function.depth = _choose_depth(loop.time() - started_s)
+                function.depth = _choose_depth(loop.time() - started_s, has_tenant=has_tenant)
         finally:
             if not granted.cancelled():
                 self._add_running(function, -1)
