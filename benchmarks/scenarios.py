@@ -110,6 +110,34 @@ def django_jobs(bench: Bench) -> Iterator[Row]:
 
 
 @scenario
+def equal_jobs(bench: Bench) -> Iterator[Row]:
+    """The same jobs with equal processes and no logs, also beside jobs that commit a key."""
+
+    def measure(title: str, own: Setup, other: Setup, count: int) -> Iterator[Row]:
+        setups = {
+            "Landed": own.using("--log-format none"),
+            other.library: other,
+            f"{other.library} with a key": other.using(BENCH_KEYS="1"),
+        }
+        sides = {name: (setup, bench.size(count)) for name, setup in setups.items()}
+        figures = dict(zip(sides, drain_services(bench, "job", sides), strict=True))
+        own_rates = figures.pop("Landed")["rate"]
+        for name, other_figures in figures.items():
+            yield Row(title, own_rates, name, other_figures["rate"])
+
+    for kind, own, celery in (
+        ("`def`", services.LANDED, services.CELERY),
+        ("Django", services.DJANGO_LANDED, services.DJANGO_CELERY),
+    ):
+        title = f"{kind} jobs, two processes each"
+        yield from measure(title, own.using("--processes 2"), celery.using("--concurrency 2"), 3000)
+    procrastinate = services.PROCRASTINATE.using(PROCRASTINATE_LOG_LEVEL="warning")
+    yield from measure("`def` jobs, one process each", services.LANDED, procrastinate, 1500)
+    django_tasks = services.DJANGO_TASKS.using("--verbosity 0")
+    yield from measure("Django jobs, one process each", services.DJANGO_LANDED, django_tasks, 1000)
+
+
+@scenario
 def slow_effects(bench: Bench) -> Iterator[Row]:
     """Effects at a provider that takes 300 ms."""
 
@@ -237,11 +265,12 @@ def drain_queues(bench: Bench, *sides: tuple[str, str, int]) -> list[list[Sample
 @scenario
 def jobs(bench: Bench) -> Iterator[Row]:
     """Async jobs that each insert a row."""
-    loop, statement, pgqueuer, single, procrastinate, dbos = drain_queues(
+    loop, statement, pgqueuer, keyed, single, procrastinate, dbos = drain_queues(
         bench,
         ("Landed", "LandedBatchLoop", 4000),
         ("Landed", "LandedBatchStatement", 8000),
         ("pgqueuer", "PgqueuerJobs", 4000),
+        ("pgqueuer", "PgqueuerKeyedJobs", 3000),
         ("Landed", "LandedJobs", 1500),
         ("procrastinate", "ProcrastinateJobs", 600),
         ("DBOS", "DbosJobs", 300),
@@ -250,13 +279,14 @@ def jobs(bench: Bench) -> Iterator[Row]:
     yield Row(title, loop, "pgqueuer", pgqueuer)
     yield Row("Async jobs with `batch=50`, as one statement", statement, "pgqueuer", pgqueuer)
     yield Row("Async jobs without `batch=`", single, "pgqueuer", pgqueuer)
+    yield Row("Async jobs without `batch=`", single, "pgqueuer with a key", keyed)
     yield Row("Async jobs without `batch=`", single, "procrastinate", procrastinate)
     yield Row("Async jobs without `batch=`", single, "DBOS", dbos)
 
 
 @scenario
 def async_pools(bench: Bench) -> Iterator[Row]:
-    """Async jobs with SQLAlchemy's default pool, and with the size that landed doctor advises."""
+    """Async jobs with SQLAlchemy's default pool, and with one connection for each slot."""
 
     def run_bursts(app: App, count: int) -> dict[str, Sample]:
         deployment = app.deployment
@@ -268,18 +298,18 @@ def async_pools(bench: Bench) -> Iterator[Row]:
 
     apps = {
         f"the {pool} pool": bench.deploy("Landed", BENCH_POOL=pool).start_app("queues:LandedJobs")
-        for pool in ("default", "advised")
+        for pool in ("default", "fitted")
     }
     against = "Landed with `pool_size=8`"
     sides = {name: (partial(drain, app), 1500) for name, app in apps.items()}
-    default, advised = compare(bench, sides).values()
-    yield Row("Async jobs with the default pool, from a backlog", default, against, advised)
+    default, fitted = compare(bench, sides).values()
+    yield Row("Async jobs with the default pool, from a backlog", default, against, fitted)
     sides = {name: (partial(run_bursts, app), 400) for name, app in apps.items()}
-    default, advised = map(group_figures, compare(bench, sides).values())
+    default, fitted = map(group_figures, compare(bench, sides).values())
     title = "Async jobs with the default pool, in bursts of 10"
-    yield Row(title, default["rate"], against, advised["rate"])
+    yield Row(title, default["rate"], against, fitted["rate"])
     title = f"Logins for {bench.size(400)} async jobs in those bursts"
-    yield Row(title, default["logins"], against, advised["logins"], unit="logins")
+    yield Row(title, default["logins"], against, fitted["logins"], unit="logins")
 
 
 @scenario

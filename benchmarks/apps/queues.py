@@ -11,7 +11,7 @@ from datetime import timedelta
 from typing import Any
 
 import httpx
-from benchmarks.apps.common import BATCH, DATABASE_URL, PROVIDER_URL, mark
+from benchmarks.apps.common import BATCH, DATABASE_URL, INSERT_KEY, PROVIDER_URL, mark
 from benchmarks.apps.database import POOL, sessions
 from sqlalchemy import text
 from sqlalchemy.ext.asyncio import AsyncSession
@@ -20,6 +20,7 @@ CONCURRENCY = 8
 """Landed's default, for jobs and for the calls to one host."""
 AIOHTTP_CONCURRENCY = 32
 INSERT = text("INSERT INTO results VALUES (:key)")
+MARK = text(INSERT_KEY)
 INSERT_ALL = text("INSERT INTO results SELECT unnest(CAST(:keys AS bigint[]))")
 
 
@@ -171,6 +172,15 @@ class PgqueuerJobs(PeerJobs):
         self.queue.shutdown.set()
         await self.running
         await self.connection.close()  # removes the stopped worker's listeners
+
+
+class PgqueuerKeyedJobs(PgqueuerJobs):
+    """Commits a key with each row, so that a repeated job writes nothing."""
+
+    async def run_task(self, key: int) -> None:
+        async with sessions.begin() as db:
+            if await db.scalar(MARK, {"key": key}):
+                await insert(db, key)
 
 
 class PgqueuerCalls(PgqueuerJobs):

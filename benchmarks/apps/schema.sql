@@ -1,5 +1,6 @@
 -- The applications' own tables. Each library creates its tables itself.
 CREATE TABLE results (key bigint);
+CREATE TABLE finished (key bigint PRIMARY KEY);
 CREATE TABLE orders (id serial PRIMARY KEY, email text NOT NULL, state text NOT NULL);
 
 -- For the hand-written versions.

@@ -5,7 +5,7 @@ import threading
 
 import httpx
 from benchmarks.apps.common import PROVIDER_URL
-from benchmarks.apps.services.results import insert_result, sessions
+from benchmarks.apps.services.results import commit_result
 from celery import Celery
 
 app = Celery("shop", broker=os.environ["BENCH_REDIS_URL"])
@@ -24,8 +24,7 @@ per_thread = PerThread()
 
 @app.task
 def insert(key: int) -> None:
-    with sessions.begin() as db:
-        insert_result(db, key)
+    commit_result(key)
 
 
 @app.task

@@ -2,15 +2,14 @@
 
 import procrastinate
 from benchmarks.apps.common import DATABASE_URL
-from benchmarks.apps.services.results import insert_result, sessions
+from benchmarks.apps.services.results import commit_result
 
 app = procrastinate.App(connector=procrastinate.PsycopgConnector(conninfo=DATABASE_URL))
 
 
 @app.task(name="job")
 def insert(key: int) -> None:
-    with sessions.begin() as db:
-        insert_result(db, key)
+    commit_result(key)
 
 
 class Producer:

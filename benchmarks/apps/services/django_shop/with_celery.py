@@ -9,9 +9,9 @@ app.conf["CELERY_DB_REUSE_MAX"] = 10_000  # by default, Celery reconnects for ev
 @app.task
 def insert(key: int) -> None:
     # Celery imports this module before it sets Django up.
-    from benchmarks.apps.services.django_shop.models import insert_result
+    from benchmarks.apps.services.django_shop.models import commit_result
 
-    insert_result(key)
+    commit_result(key)
 
 
 def enqueue(keys: range) -> None:

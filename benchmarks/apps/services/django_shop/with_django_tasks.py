@@ -1,10 +1,10 @@
-from benchmarks.apps.services.django_shop.models import insert_result
+from benchmarks.apps.services.django_shop.models import commit_result
 from django_tasks import task
 
 
 @task()
 def insert(key: int) -> None:
-    insert_result(key)
+    commit_result(key)
 
 
 def enqueue(keys: range) -> None:
