@@ -121,8 +121,46 @@ def is_loading_in_uwsgi() -> bool:
     return bool(server.worker_id() == 0 and server.mule_id() == 0 and not is_spooler)
 
 
+_STOP_SIGNALS: Final = (signal.SIGTERM, signal.SIGINT)
+_OWN_HANDLERS: Final[dict[signal.Signals, object]] = {}
+_FORKING_THREAD: Final = threading.local()
+
+
+def reset_signals_on_fork() -> None:
+    """Keep forked children from inheriting the handlers of SIGTERM and SIGINT that were just installed.
+
+    Such a child would ignore its own signals, and pass them to its parent's event loop.
+    """
+    _OWN_HANDLERS.update({number: signal.getsignal(number) for number in _STOP_SIGNALS})
+
+
 if sys.platform != "win32":
+
+    def _block_signals() -> None:
+        # A process pool may signal its child before that has run any code.
+        if _OWN_HANDLERS:
+            _FORKING_THREAD.mask = signal.pthread_sigmask(signal.SIG_BLOCK, _STOP_SIGNALS)
+
+    def _restore_mask() -> None:
+        if (mask := vars(_FORKING_THREAD).pop("mask", None)) is not None:
+            signal.pthread_sigmask(signal.SIG_SETMASK, mask)
+
+    def _reset_signals() -> None:
+        if _OWN_HANDLERS:
+            signal.set_wakeup_fd(-1)
+        for number, handler in _OWN_HANDLERS.items():
+            if signal.getsignal(number) is handler:  # the application may have replaced it
+                is_interrupt = number == signal.SIGINT
+                signal.signal(
+                    number, signal.default_int_handler if is_interrupt else signal.SIG_DFL
+                )
+        _OWN_HANDLERS.clear()
+        _restore_mask()
+
     os.register_at_fork(after_in_child=notice_fork)
+    os.register_at_fork(
+        before=_block_signals, after_in_parent=_restore_mask, after_in_child=_reset_signals
+    )
 
 
 # --- Running blocking code on daemon threads.
@@ -248,7 +286,7 @@ def run_coroutine(main: Coroutine[Any, Any, R]) -> R:
 def on_stop_signal(callback: Callable[[signal.Signals], object]) -> None:
     """Call ``callback`` on the running event loop whenever SIGTERM or SIGINT arrives."""
     loop = asyncio.get_running_loop()
-    for number in (signal.SIGTERM, signal.SIGINT):
+    for number in _STOP_SIGNALS:
         if sys.platform == "win32":
             signal.signal(
                 number,
@@ -256,6 +294,7 @@ def on_stop_signal(callback: Callable[[signal.Signals], object]) -> None:
             )
         else:
             loop.add_signal_handler(number, callback, number)
+    reset_signals_on_fork()
 
 
 def require_posix(feature: str) -> None:

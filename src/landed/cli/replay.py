@@ -16,7 +16,7 @@ import typer
 
 from landed._internal.config import ENVIRON
 from landed._internal.errors import ConfigurationError, LandedError
-from landed._internal.process import run_coroutine
+from landed._internal.process import reset_signals_on_fork, run_coroutine
 from landed.cli.operator import ByOption, CommandResult, actor_of, parse_time, with_options
 
 if TYPE_CHECKING:
@@ -312,6 +312,8 @@ def _stop_signals() -> Iterator[Callable[[], bool]]:
             signal.signal(stop_signal, signal.SIG_DFL)
 
     previous = {number: signal.signal(number, stop) for number in numbers}
+    if is_main:
+        reset_signals_on_fork()  # a dry run calls the application's handlers
     try:
         yield lambda: bool(received)
     finally:
