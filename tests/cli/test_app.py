@@ -91,5 +91,5 @@ def test_the_cli_reads_only_server_and_worker_options_from_environment_variables
     assert read == {
         *("--engine", "--listen", "--admin"),
         *("--callers", "--tls-cert", "--tls-key", "--tls-client-ca", "--set"),
-        *("--queues", "--concurrency", "--grace", "--log-format"),
+        *("--queues", "--concurrency", "--processes", "--grace", "--log-format"),
     }

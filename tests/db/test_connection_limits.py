@@ -692,6 +692,8 @@ def test_doctor_prints_the_connections_of_each_process_beside_the_limit(plan, mo
     assert "web process: at most 10 (2 for Landed, 3 for the event log, 5 in your pool)" in printed
     run(["doctor", "--app", "shop:landed", "--json"])
     assert json.loads(capsys.readouterr().out)["connections"]["worker"]["landed"] == 17
+    run(["doctor", "--app", "shop:landed", "--processes", "2"])
+    assert "replaced: at most 75 (51 for Landed, 9 for the event log" in capsys.readouterr().out
 
 
 @pytest.mark.parametrize(

@@ -6,7 +6,6 @@ import asyncio
 import logging
 from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager
-from http import HTTPStatus
 from operator import attrgetter
 from typing import Final
 
@@ -19,7 +18,7 @@ from starlette.routing import Route
 from landed._internal.errors import ListenFailedError
 from landed._internal.http_server import HEAD_BYTES_MAX, TimedProtocol
 from landed._internal.process import on_thread
-from landed._internal.replies import AdminPage, Reply
+from landed._internal.replies import STALLED, AdminPage, Reply
 from landed._internal.sockets import ACCEPTED_AT_ONCE, bind
 
 RESPONSE_S: Final = 30.0
@@ -54,7 +53,7 @@ async def serve_admin(
         try:
             reply = await asyncio.wait_for(asyncio.wrap_future(future), RESPONSE_S)
         except TimeoutError:
-            reply = Reply(HTTPStatus.SERVICE_UNAVAILABLE, "stalled\n")
+            reply = STALLED
         return Response(reply.body, reply.status, reply.headers)
 
     config = uvicorn.Config(

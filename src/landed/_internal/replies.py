@@ -26,4 +26,9 @@ class Reply:
         return {"content-type": self.content_type, "cache-control": "no-store"}
 
 
+ALIVE: Final = Reply(HTTPStatus.OK, "ok\n")
+STALLED: Final = Reply(HTTPStatus.SERVICE_UNAVAILABLE, "stalled\n")
+READY: Final = Reply(HTTPStatus.OK, "ready\n")
+NOT_READY: Final = Reply(HTTPStatus.SERVICE_UNAVAILABLE, "not ready\n")
+
 AdminPage = Callable[[], Reply | Awaitable[Reply]]

@@ -42,6 +42,14 @@ class ProcessConnections:
     application: int | None
     """Those of the application's own pool. Django has none, and opens one for each thread."""
 
+    def multiply(self, count: int) -> ProcessConnections:
+        """Return the connections of ``count`` such processes."""
+        return ProcessConnections(
+            self.landed and self.landed * count,
+            self.log * count,
+            self.application and self.application * count,
+        )
+
     def describe(self) -> str:
         """Return a phrase such as ``at most 17 (2 for Landed, 15 in your pool)``."""
         if self.landed is None:
@@ -64,20 +72,28 @@ class ConnectionBudget:
     web: ProcessConnections | None = None
     worker: ProcessConnections | None = None
     """With default options. A web process that runs a worker has the same number."""
+    processes: int | None = None
+    all_processes: ProcessConnections | None = None
+    """Those of a worker with ``--processes``, including one more process that is being replaced."""
 
     def describe(self) -> list[str]:
         """Return the lines of the report."""
         lines = [f"connections: the server allows {self.limit} (the limit of {self.limited_by})"]
         if self.web is None or self.worker is None:
             return [f"{lines[0]}; pass --app to see what each process needs"]
-        return [
-            *lines,
+        lines += [
             f"connections of a web process: {self.web.describe()}",
             f"connections of a worker, or of a web process that runs one: {self.worker.describe()}",
         ]
+        if self.all_processes is not None:
+            lines.append(
+                f"connections of a worker with --processes {self.processes}, and one process that is "
+                f"being replaced: {self.all_processes.describe()}"
+            )
+        return lines
 
 
-def count_connections(db: OpenedDatabase) -> ConnectionBudget:
+def count_connections(db: OpenedDatabase, processes: int | None) -> ConnectionBudget:
     """Return the limit of a PostgreSQL server, and the needs of the application if it is loaded."""
     limited_by, limit = db.read_sync(lambda tx: tx.conn.exec_driver_sql(_LIMITS).one())
     if db.app is None:
@@ -93,11 +109,14 @@ def count_connections(db: OpenedDatabase) -> ConnectionBudget:
     elif worker is not None:
         worker += count_worker_connections(db, db.registry)
     log = 0 if resources.store is None else resources.store.count_connections()
+    per_worker = ProcessConnections(worker, log, application)
     return ConnectionBudget(
         limit,
         limited_by,
         web=ProcessConnections(web, log, application),
-        worker=ProcessConnections(worker, log, application),
+        worker=per_worker,
+        processes=processes,
+        all_processes=None if processes is None else per_worker.multiply(processes + 1),
     )
 
 

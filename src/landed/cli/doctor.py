@@ -48,6 +48,14 @@ def _doctor(
             "--history", help="Check the invariants of all stored work. This reads every table."
         ),
     ] = False,
+    processes: Annotated[
+        int | None,
+        typer.Option(
+            envvar="LANDED_PROCESSES",
+            min=1,
+            help="With --app: count the connections of a worker with this many processes.",
+        ),
+    ] = None,
 ) -> CommandResult:
     """Check the invariants and settings of a database.
 
@@ -102,7 +110,7 @@ def _doctor(
         stranded = background.read_sync(lambda tx: releases.find_stranded(tx.conn, registry))
         check = partial(releases.check_release, runtime=db.app.runtime, registry=registry)
         deploy = background.read_sync(lambda tx: check(tx.conn)) + _check_log(db.app, remarks)
-    connections = count_connections(db) if db.is_postgres else None
+    connections = count_connections(db, processes) if db.is_postgres else None
     counts_by_key = keys_needed(db) if get_encryption_keys().newest is not None else Counter()
     total = background.read_sync(lambda tx: IncidentList(tx, is_exact=True).total())
     requests = db.read_sync(lambda tx: unknown_requests.count(tx.conn))

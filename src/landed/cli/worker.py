@@ -20,9 +20,12 @@ from landed._internal.clock import SystemClock
 from landed._internal.config import ENVIRON, dev_token
 from landed._internal.errors import ConfigurationError
 from landed._internal.event_lines import LogFormat, log_to
-from landed._internal.process import on_stop_signal, run_coroutine
+from landed._internal.process import on_stop_signal, on_thread, require_posix, run_coroutine
+from landed._internal.replies import NOT_READY, AdminPage, Reply
 from landed.cli.app import echo
 from landed.cli.options import AppArgument, import_target, load_app
+from landed.cli.supervised import Parent, join_parent
+from landed.cli.supervisor import Supervisor
 
 if TYPE_CHECKING:
     from landed._internal.instrumentation import EventCallback
@@ -59,6 +62,8 @@ class WorkOptions(NamedTuple):
     admin: str | None = None
     web_app: Any = None
     """The ASGI application whose lifespan surrounds the worker."""
+    parent: Parent | None = None
+    """The supervisor, in a child of ``--processes``."""
 
 
 def worker(
@@ -82,6 +87,15 @@ def worker(
             min=1,
             help="Slots for handlers and jobs without their own concurrency= (default 8; SQLite "
             "runs one at a time). Also caps the attempts per API, which Api(concurrency=) sets.",
+        ),
+    ] = None,
+    processes: Annotated[
+        int | None,
+        typer.Option(
+            envvar="LANDED_PROCESSES",
+            min=1,
+            help="Run this many workers under a parent that replaces any that dies. --concurrency "
+            "applies to each. Needs PostgreSQL. Default: one process, without a parent.",
         ),
     ] = None,
     once: Annotated[
@@ -119,13 +133,22 @@ def worker(
     An effect that is cut off has an unknown outcome, and is reconciled later. Any number of workers may run.
 
     Example: landed worker shop:landed --queues effect,reconcile
+
+    To use four cores: landed worker shop:landed --processes 4
     """
     if once and admin is not None:
         raise ConfigurationError(
             "--admin cannot be used with --once, because it serves metrics only while a "
             "worker keeps running."
         )
+    parent = join_parent()
+    if parent is None and processes is not None:
+        _check_can_supervise(is_once=once)
+        log = log_to(log_format, SystemClock())
+        raise typer.Exit(run_coroutine(_supervise(processes, admin, log)))
     app = load_app(target)
+    if parent is not None:
+        parent.channel.send("imported")
     if app._resources.store and not app._resources.has_database:
         raise ConfigurationError(
             f"{app.name} has no database, so a worker has nothing to do. Commands need no worker."
@@ -151,9 +174,44 @@ def worker(
         as_json=as_json,
         admin=admin,
         web_app=_find_web_app(target, app) if lifespan else None,
+        parent=parent,
     )
     with suppress(asyncio.CancelledError):  # by a second signal
         run_coroutine(_run_worker(app, options))
+
+
+def _check_can_supervise(*, is_once: bool) -> None:
+    require_posix("--processes")
+    if is_once:
+        raise ConfigurationError(
+            "--processes (LANDED_PROCESSES) cannot be used with --once, because it replaces a "
+            "worker that exits. Remove one of them."
+        )
+    if "worker" not in sys.orig_argv:
+        raise ConfigurationError(
+            "--processes (LANDED_PROCESSES) cannot be used from a script, because each process would "
+            "repeat the whole script. Run `landed worker` from the command line."
+        )
+
+
+def _check_can_share_database(app: Landed) -> None:
+    if app.runtime.engine.dialect.name == "sqlite":
+        raise ConfigurationError(
+            "--processes (LANDED_PROCESSES) cannot be used with SQLite, because it has one writer, and "
+            "the processes would only wait for each other. Remove the option, or use PostgreSQL."
+        )
+    store = app._resources.store
+    if store is not None and store.resolve_url().startswith("sqlite:"):
+        raise ConfigurationError(
+            "--processes (LANDED_PROCESSES) cannot be used with an event log in a SQLite file, because "
+            "only one process can open it. Remove the option, or run a log server."
+        )
+
+
+async def _supervise(processes: int, admin: str | None, log: EventCallback) -> int:
+    supervisor = Supervisor(processes, log)
+    async with serve_pages(supervisor.pages, admin):
+        return await supervisor.run()
 
 
 def _find_web_app(target: str, app: Landed) -> Any:
@@ -178,7 +236,7 @@ def _find_web_app(target: str, app: Landed) -> Any:
 
 async def _run_worker(app: Landed, options: WorkOptions) -> None:
     # Installed first, so that a signal during startup is handled too.
-    shutdown = _Shutdown()
+    shutdown = _Shutdown(options.parent)
     async with AsyncExitStack() as stack:
         if options.web_app is not None:  # first, because it may create the engine or the tables
             app._resources.is_running = True  # so that it starts no second worker
@@ -186,6 +244,8 @@ async def _run_worker(app: Landed, options: WorkOptions) -> None:
                 options.web_app.router.lifespan_context(options.web_app)
             )
         stack.push_async_callback(app.close)
+        if options.parent is not None:
+            _check_can_share_database(app)
         await app.start()
         from landed.ops.monitoring.stats import classify_attempt  # keeps --help fast
 
@@ -197,6 +257,8 @@ async def _run_worker(app: Landed, options: WorkOptions) -> None:
 
         if options.is_once:
             app.runtime.on_event = _combine_callbacks(app.runtime.on_event, count)
+        if options.parent is not None:
+            app.runtime.on_event = _combine_callbacks(options.parent.on_event, app.runtime.on_event)
         worker = app.worker(
             queues=options.queues, concurrency=options.concurrency, grace=options.grace_s
         )
@@ -210,40 +272,47 @@ async def _run_worker(app: Landed, options: WorkOptions) -> None:
             typer.echo(json.dumps(counts) if options.as_json else f"landed worker: {summary}")
             return
         names = [loop.name for loop in worker.loops]
-        typer.echo(
+        banner = (
             json.dumps({"working": app.name, "queues": names})
             if options.as_json
             else f"landed worker: working for {app.name}"
         )
-        async with serve_metrics(app, worker, options.admin), app._resources.expiring_responses():
+        pages = create_pages(app, worker)
+        if options.parent is None:
+            typer.echo(banner)
+            await stack.enter_async_context(serve_pages(pages, options.admin))
+        else:
+            stack.enter_context(options.parent.serving(pages))
+            options.parent.channel.send("started", banner, worker.longest_grace_s)
+        async with app._resources.expiring_responses():
             await worker.run()
 
 
-@asynccontextmanager
-async def serve_metrics(app: Landed, worker: Worker, address: str | None) -> AsyncIterator[None]:
-    """Serve a worker's ``/metrics``, ``/healthz`` and ``/readyz`` during the ``async with`` block.
-
-    Does nothing if ``address`` is ``None``.
-    """
-    if address is None:
-        yield
-        return
-    from landed._internal.admin_server import serve_admin
-    from landed._internal.process import on_thread
-    from landed._internal.replies import AdminPage, Reply
+def create_pages(app: Landed, worker: Worker) -> dict[str, AdminPage]:
+    """Return a worker's ``/metrics``, ``/healthz`` and ``/readyz``."""
     from landed.ops.monitoring import probes
 
     async def check_readiness() -> Reply:
         if worker.is_stopping:
-            return probes.NOT_READY
+            return NOT_READY
         return await on_thread(lambda: probes.check_readiness(app.runtime), name="landed admin")
 
-    pages: dict[str, AdminPage] = {
+    return {
         "/metrics": lambda: on_thread(lambda: probes.scrape(app.runtime), name="landed admin"),
         # Served by the event loop, so it also fails if that is stuck.
         "/healthz": lambda: probes.check_liveness(app.runtime),
         "/readyz": check_readiness,
     }
+
+
+@asynccontextmanager
+async def serve_pages(pages: Mapping[str, AdminPage], address: str | None) -> AsyncIterator[None]:
+    """Serve ``pages`` during the ``async with`` block, unless ``address`` is ``None``."""
+    if address is None:
+        yield
+        return
+    from landed._internal.admin_server import serve_admin
+
     listen_address = parse_address(address, "--admin")
     async with serve_admin(pages, host=listen_address.host, port=listen_address.port) as port:
         typer.echo(
@@ -264,25 +333,33 @@ def alert_rules() -> None:
 class _Shutdown:
     """Signal handling: the first signal stops the worker gracefully, and a second one cancels it."""
 
-    def __init__(self) -> None:
-        self._signals = 0
+    def __init__(self, parent: Parent | None) -> None:
+        self._is_stopping = False
         self._worker: Worker | None = None
         self._main_task = asyncio.current_task()
-        on_stop_signal(lambda _: self._on_signal())
+        if parent is None:
+            on_stop_signal(lambda _: self._cancel() if self._is_stopping else self._stop())
+        else:
+            # Only the parent counts signals, because Ctrl-C and systemd signal every process.
+            on_stop_signal(lambda _: self._stop())
+            parent.listen(stop=self._stop, cancel=self._cancel)
 
     def attach(self, worker: Worker) -> None:
         self._worker = worker
-        if self._signals:
+        if self._is_stopping:
             worker.stop()
 
-    def _on_signal(self) -> None:
-        self._signals += 1
+    def _stop(self) -> None:
+        if self._is_stopping:
+            return
+        self._is_stopping = True
         if self._worker is not None:
             self._worker.stop()
-        if self._signals == 1:
-            grace_s = _GRACE_S if self._worker is None else self._worker.longest_grace_s
-            exit_after(grace_s + STUCK_S)
-        elif self._main_task is not None:
+        grace_s = _GRACE_S if self._worker is None else self._worker.longest_grace_s
+        exit_after(grace_s + STUCK_S)
+
+    def _cancel(self) -> None:
+        if self._main_task is not None:
             exit_after(STUCK_S)
             self._main_task.cancel()
 

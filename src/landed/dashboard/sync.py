@@ -11,6 +11,7 @@ from sqlalchemy.ext.asyncio import async_sessionmaker
 
 from landed._internal.errors import ConfigurationError
 from landed._internal.process import run_coroutine
+from landed._internal.replies import NOT_READY
 from landed.dashboard.app import BODY_BYTES_MAX, METHODS, Dashboard, is_monitoring, is_static
 from landed.inbox.source import Intake, RequestHeaders, WebhookResponse
 from landed.ops.monitoring import probes
@@ -69,7 +70,7 @@ def respond(
                 intake.load_secrets()
             except ConfigurationError as e:
                 _LOG.warning("%s is not ready: %s", intake.runtime.name, e)
-                reply = probes.NOT_READY
+                reply = NOT_READY
         return WebhookResponse(reply.status.value, reply.headers, reply.body.encode())
     if only == "webhooks":
         return WebhookResponse(404, {"content-type": "text/plain"}, b"No such webhook source.")

@@ -21,7 +21,7 @@ from sqlalchemy.orm import Session, sessionmaker
 from sqlalchemy.pool import NullPool
 
 from landed import Key, Landed
-from landed.cli.worker import serve_metrics
+from landed.cli.worker import create_pages, serve_pages
 from landed.db import migrations
 from landed.fastapi import install
 from landed.log.server import metrics as server_metrics
@@ -357,7 +357,10 @@ async def test_a_worker_serves_metrics_on_its_own_port_and_reports_not_ready_dur
     await landed.start()
     worker = landed.worker()
     running = asyncio.create_task(worker.run())
-    async with serve_metrics(landed, worker, "127.0.0.1:0"), httpx.AsyncClient() as client:
+    async with (
+        serve_pages(create_pages(landed, worker), "127.0.0.1:0"),
+        httpx.AsyncClient() as client,
+    ):
         url = capsys.readouterr().err.split()[-1]
         while parse((await client.get(url)).text)["landed_workers"] != {"": 1}:
             assert not running.done()

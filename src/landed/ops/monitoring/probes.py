@@ -11,7 +11,7 @@ from http import HTTPStatus
 from typing import Final
 
 from landed._internal.config import read_setting
-from landed._internal.replies import PROMETHEUS, Reply
+from landed._internal.replies import ALIVE, NOT_READY, PROMETHEUS, READY, STALLED, Reply
 from landed.ops.monitoring import health, metrics
 from landed.worker.runtime import Runtime
 
@@ -20,7 +20,6 @@ READINESS: Final = "readyz"
 METRICS: Final = "metrics"
 PATHS: Final = (LIVENESS, READINESS, METRICS)
 
-NOT_READY: Final = Reply(HTTPStatus.SERVICE_UNAVAILABLE, "not ready\n")
 _TOKEN: Final = "LANDED_METRICS_TOKEN"  # noqa: S105  # the name of a variable
 
 
@@ -47,14 +46,12 @@ def respond(runtimes: Sequence[Runtime], method: str, path: str, authorization: 
 
 def check_liveness(*runtimes: Runtime) -> Reply:
     """Return 200, or 503 if a loop has stalled. This does not use the database."""
-    if all(map(health.is_alive, runtimes)):
-        return Reply(HTTPStatus.OK, "ok\n")
-    return Reply(HTTPStatus.SERVICE_UNAVAILABLE, "stalled\n")
+    return ALIVE if all(map(health.is_alive, runtimes)) else STALLED
 
 
 def check_readiness(*runtimes: Runtime) -> Reply:
     """Return 200 or 503. The response never has the reason, which may name hosts and roles."""
-    return Reply(HTTPStatus.OK, "ready\n") if all(map(health.is_ready, runtimes)) else NOT_READY
+    return READY if all(map(health.is_ready, runtimes)) else NOT_READY
 
 
 def scrape(*runtimes: Runtime) -> Reply:

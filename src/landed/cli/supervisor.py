@@ -1,0 +1,266 @@
+"""The parent of ``landed worker --processes``, which starts, replaces and stops the workers.
+
+Each child repeats the parent's command line in a new interpreter, so ``manage.py`` and ``flask`` set
+it up as usual. The parent opens no database. supervised.py has the child's side, and lists the messages.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import math
+import os
+import socket
+import subprocess
+import sys
+import time
+from http import HTTPStatus
+from typing import Any, Final
+
+import typer
+
+from landed._internal.instrumentation import EventCallback
+from landed._internal.process import on_stop_signal
+from landed._internal.replies import ALIVE, NOT_READY, READY, STALLED, AdminPage, Reply
+from landed.cli.app import EXIT_FAILED, EXIT_MISUSED
+from landed.cli.supervised import PARENT_VARIABLE, Channel
+
+_TICK_S: Final = 0.2
+_BACKOFF_MIN_S: Final = 0.5
+_BACKOFF_MAX_S: Final = 30.0
+_STABLE_S: Final = 60.0
+"""The crash of a child that has run for this long resets the backoff."""
+_CHECK_S: Final = 10.0
+"""The pause between two checks of the children's liveness."""
+_RESPONSE_S: Final = 30.0
+_EXIT_S: Final = 15.0
+"""Seconds after its grace period at which a child is killed. Unless it is blocked, it exits sooner."""
+
+
+class _Child:
+    """A worker process, and what it has reported."""
+
+    def __init__(self) -> None:
+        own, theirs = socket.socketpair()
+        with theirs:
+            self.process = subprocess.Popen(  # noqa: S603  # this process's own command line
+                [sys.executable, *sys.orig_argv[1:]],
+                env={**os.environ, PARENT_VARIABLE: f"{os.getpid()}:{theirs.fileno()}"},
+                pass_fds=[theirs.fileno()],
+            )
+        self.created_s = time.monotonic()
+        self.has_imported = False
+        self.has_started = False
+        self.has_stopped_claiming = False
+        self.banner = ""
+        self.stuck_function: str | None = None
+        self._grace_s = 0.0
+        self._stopped_s = math.inf
+        self._cancelled_s = math.inf
+        self._replies: dict[str, asyncio.Future[Reply | None]] = {}
+        self._channel = Channel(own)
+        self._channel.listen(self._on_message)
+
+    def _on_message(self, message: list[Any]) -> None:
+        match message:
+            case ["imported"]:
+                self.has_imported = True
+            case ["started", banner, grace_s]:
+                self.has_started = True
+                self.banner = banner
+                self._grace_s = grace_s
+            case ["stuck", function]:
+                self.stuck_function = function
+            case ["stopping", grace_s]:
+                self.has_stopped_claiming = True
+                self._grace_s = grace_s
+                self._stopped_s = time.monotonic()
+            case ["reply", path, status, body, content_type]:
+                self._replies.pop(path).set_result(Reply(HTTPStatus(status), body, content_type))
+            case _:
+                pass  # a replacement may run a newer release of Landed
+
+    @property
+    def is_stopping(self) -> bool:
+        return self._stopped_s < math.inf
+
+    def stop(self) -> None:
+        if self.is_stopping:
+            return
+        self._stopped_s = time.monotonic()
+        self._channel.send("stop")
+        if not self.has_imported:  # it reads no messages yet, and has no work to finish
+            self.process.terminate()
+
+    def cancel(self) -> None:
+        self._cancelled_s = time.monotonic()
+        self._channel.send("cancel")
+
+    def kill_if_overdue(self) -> None:
+        if time.monotonic() > min(self._stopped_s + self._grace_s, self._cancelled_s) + _EXIT_S:
+            self.process.kill()
+
+    def request(self, path: str) -> asyncio.Future[Reply | None]:
+        """Request a page. The result is ``None`` if the child exits first.
+
+        Callers share an open request, so that requests cannot pile up at a blocked child.
+        """
+        if path not in self._replies:
+            self._replies[path] = asyncio.get_running_loop().create_future()
+            self._channel.send("get", path)
+        return self._replies[path]
+
+    def close(self) -> None:
+        self._channel.close()
+        for reply in self._replies.values():
+            reply.set_result(None)
+
+
+class Supervisor:
+    """A parent that keeps ``count`` workers running. One more may be finishing its work."""
+
+    def __init__(self, count: int, on_event: EventCallback) -> None:
+        self.pages: dict[str, AdminPage] = {
+            "/metrics": self._scrape,
+            "/healthz": self._check_liveness,
+            "/readyz": self._check_readiness,
+        }
+        self._count = count
+        self._on_event = on_event
+        self._children: list[_Child] = []
+        self._has_started = False
+        self._is_stopping = False
+        self._signals = 0
+        self._status = 0
+        self._backoff_s = 0.0
+        self._next_start_s = 0.0
+        on_stop_signal(lambda _: self._on_signal())
+
+    async def run(self) -> int:
+        """Supervise the children until all have stopped, and return the command's exit status."""
+        watcher = asyncio.create_task(self._watch_liveness())
+        while self._children or not self._is_stopping:
+            if not self._is_stopping:
+                self._retire_stuck_child()
+                self._start_missing_child()
+            await asyncio.sleep(_TICK_S)
+            for child in self._children.copy():
+                self._check_child(child)
+        watcher.cancel()
+        return self._status
+
+    def _retire_stuck_child(self) -> None:
+        stuck = next((child for child in self._children if child.stuck_function), None)
+        if stuck is not None and not any(child.is_stopping for child in self._children):
+            fields = {"pid": stuck.process.pid, "function": stuck.stuck_function}
+            self._on_event("process.retiring", fields)
+            stuck.stop()
+
+    def _start_missing_child(self) -> None:
+        # The first child starts alone, so that it migrates alone, and an error is printed once.
+        wanted = self._count if self._has_started else 1
+        if any(child.has_stopped_claiming for child in self._children):
+            wanted += 1
+        if len(self._children) >= wanted or time.monotonic() < self._next_start_s:
+            return
+        try:
+            child = _Child()
+        except OSError as error:  # a lack of memory must not end the other children
+            if not self._has_started:
+                raise
+            self._on_event("process.not_started", {"error": error, "backoff_s": self._back_off()})
+        else:
+            self._children.append(child)
+            self._on_event("process.started", {"pid": child.process.pid})
+
+    def _check_child(self, child: _Child) -> None:
+        child.kill_if_overdue()
+        if (status := child.process.poll()) is not None:
+            child.close()
+            self._children.remove(child)
+            self._handle_exit(child, status)
+        if child.has_started and not self._has_started:
+            self._has_started = True
+            typer.echo(child.banner)
+
+    def _handle_exit(self, child: _Child, status: int) -> None:
+        fields: dict[str, float] = {"pid": child.process.pid, "status": status}
+        if self._is_stopping:
+            if status and child.has_started:
+                self._status = self._status or EXIT_FAILED
+        elif self._is_fatal(child, status):
+            self._status = max(status, EXIT_FAILED)
+            self._stop()
+        elif not child.is_stopping:
+            if child.has_started and time.monotonic() - child.created_s > _STABLE_S:
+                self._backoff_s = 0.0
+            fields["backoff_s"] = self._back_off()
+        self._on_event("process.exited", fields)
+
+    def _is_fatal(self, child: _Child, status: int) -> bool:
+        """Return whether a child's exit ends the command. The child has printed the reason."""
+        if child.has_started:
+            return False
+        has_import_failed = status > 0 and not child.has_imported
+        return not self._has_started or has_import_failed or status == EXIT_MISUSED
+
+    def _back_off(self) -> float:
+        self._backoff_s = min(2 * self._backoff_s or _BACKOFF_MIN_S, _BACKOFF_MAX_S)
+        self._next_start_s = time.monotonic() + self._backoff_s
+        return self._backoff_s
+
+    def _on_signal(self) -> None:
+        self._signals += 1
+        self._stop()
+        if self._signals == 2:
+            for child in self._children:
+                child.cancel()
+
+    def _stop(self) -> None:
+        self._is_stopping = True
+        for child in self._children:
+            child.stop()
+
+    # --- Probes and metrics
+
+    def _list_working(self) -> list[_Child]:
+        return [child for child in self._children if child.has_started and not child.is_stopping]
+
+    async def _find_failing(self, path: str) -> list[_Child]:
+        """Return the working children that fail a probe, or do not respond to it."""
+        requests = {child: child.request(path) for child in self._list_working()}
+        if requests:
+            await asyncio.wait(requests.values(), timeout=_RESPONSE_S)
+        working = self._list_working()
+        return [child for child in requests if child in working and not _is_ok(requests[child])]
+
+    async def _watch_liveness(self) -> None:
+        # A stalled child is not killed, because a long call that holds the GIL looks the same.
+        while True:
+            await asyncio.sleep(_CHECK_S)
+            for child in await self._find_failing("/healthz"):
+                self._on_event("process.stalled", {"pid": child.process.pid})
+
+    async def _check_liveness(self) -> Reply:
+        return STALLED if await self._find_failing("/healthz") else ALIVE
+
+    async def _check_readiness(self) -> Reply:
+        if await self._find_failing("/readyz") or len(self._list_working()) < self._count:
+            return NOT_READY
+        return READY
+
+    async def _scrape(self) -> Reply:
+        """Return the metrics of the child that responds first. All read them from the database."""
+        pings = {child: child.request("/healthz") for child in self._children if child.has_started}
+        if pings:
+            await asyncio.wait(pings.values(), return_when=asyncio.FIRST_COMPLETED)
+        for child in sorted(pings, key=lambda child: not pings[child].done()):
+            if child in self._children and (
+                reply := await asyncio.shield(child.request("/metrics"))
+            ):
+                return reply
+        return NOT_READY
+
+
+def _is_ok(request: asyncio.Future[Reply | None]) -> bool:
+    reply = request.result() if request.done() else None
+    return reply is not None and reply.status == HTTPStatus.OK
