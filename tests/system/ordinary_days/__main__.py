@@ -40,6 +40,7 @@ def main() -> int:
     parser.add_argument("--event", nargs="+", choices=EVENTS, default=EVENTS, help="default: all")
     parser.add_argument("--form", nargs="+", choices=FORMS, default=FORMS, help="default: both")
     parser.add_argument("--parallel", type=int, default=8, help="deployments at once (default: 8)")
+    parser.add_argument("--processes", type=int, help="pass --processes to each separate worker")
     options = parser.parse_args()
     if shutil.which("prometheus") is None or not (BINARIES / "initdb").exists():
         parser.error("The rehearsal needs real servers: apt-get install postgresql prometheus")
@@ -50,7 +51,7 @@ def main() -> int:
     failures = Counter()
     with ProcessPoolExecutor(options.parallel) as pool:
         runs = {
-            pool.submit(rehearse, event, form): f"{event}, {form}"
+            pool.submit(rehearse, event, form, options.processes): f"{event}, {form}"
             for event in options.event
             for form in options.form
         }

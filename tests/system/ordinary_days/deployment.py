@@ -62,9 +62,10 @@ class Gateway:
 class Deployment:
     """One installation of the service. ``form`` says where its workers run."""
 
-    def __init__(self, machine: Machine, form: str) -> None:
+    def __init__(self, machine: Machine, form: str, processes: int | None) -> None:
         self.machine = machine
         self.form = form
+        self._worker_options = [] if processes is None else ["--processes", str(processes)]
         no_reuse = {"Connection": "close"}  # servers come and go
         self.http = machine.stack.enter_context(httpx.Client(timeout=60, headers=no_reuse))
         self._numbers = count(1)
@@ -106,10 +107,8 @@ class Deployment:
     def start_workers(self, number: int = WORKERS) -> list[Process]:
         if self.form == "embedded":
             return []
-        workers = [
-            self._start("worker", "landed", "worker", APP, "--admin", "127.0.0.1:0")
-            for _ in range(number)
-        ]
+        options = ["--admin", "127.0.0.1:0", *self._worker_options]
+        workers = [self._start("worker", "landed", "worker", APP, *options) for _ in range(number)]
         for worker in workers:
             self._wait_until_ready(worker, "/readyz")
         return workers

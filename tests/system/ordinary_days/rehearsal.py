@@ -50,12 +50,12 @@ class Report:
         return failures
 
 
-def rehearse(event: str, form: str) -> Report:
+def rehearse(event: str, form: str, processes: int | None) -> Report:
     with ExitStack() as stack:
         folder = stack.enter_context(tempfile.TemporaryDirectory(prefix="day-", dir=in_memory()))
         machine = Machine(Path(folder), stack)
         stack.callback(lambda: (LOGS / f"{event}-{form}.log").write_text(machine.logs()))
-        deployment = Deployment(machine, form)
+        deployment = Deployment(machine, form, processes)
         traffic = Traffic(deployment)
         stack.callback(traffic.stop)
         wait_for(
