@@ -119,7 +119,7 @@ def equal_jobs(bench: Bench) -> Iterator[Row]:
             other.library: other,
             f"{other.library} with a key": other.using(BENCH_KEYS="1"),
         }
-        sides = {name: (setup, bench.size(count)) for name, setup in setups.items()}
+        sides = {name: (setup, count) for name, setup in setups.items()}
         figures = dict(zip(sides, drain_services(bench, "job", sides), strict=True))
         own_rates = figures.pop("Landed")["rate"]
         for name, other_figures in figures.items():
@@ -130,11 +130,16 @@ def equal_jobs(bench: Bench) -> Iterator[Row]:
         ("Django", services.DJANGO_LANDED, services.DJANGO_CELERY),
     ):
         title = f"{kind} jobs, two processes each"
-        yield from measure(title, own.using("--processes 2"), celery.using("--concurrency 2"), 3000)
+        # Also in a quick run, the backlog must outlast the start of the second process.
+        yield from measure(title, own.using("--processes 2"), celery.using("--concurrency 2"), 4000)
     procrastinate = services.PROCRASTINATE.using(PROCRASTINATE_LOG_LEVEL="warning")
-    yield from measure("`def` jobs, one process each", services.LANDED, procrastinate, 1500)
+    yield from measure(
+        "`def` jobs, one process each", services.LANDED, procrastinate, bench.size(1500)
+    )
     django_tasks = services.DJANGO_TASKS.using("--verbosity 0")
-    yield from measure("Django jobs, one process each", services.DJANGO_LANDED, django_tasks, 1000)
+    yield from measure(
+        "Django jobs, one process each", services.DJANGO_LANDED, django_tasks, bench.size(1000)
+    )
 
 
 @scenario

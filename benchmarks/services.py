@@ -72,6 +72,8 @@ class Service:
         logins_before = deployment.count_logins()
         connections_before = len(deployment.marks("connection"))
         with deployment.running(self._command) as worker:
+            if "--processes" in self._command:  # the second one starts after the first
+                wait_until(lambda: self._count_workers() > 1, "the workers", interval_s=0.1)
             wait_until(lambda: self._count_ended(keys) >= count / 10, "the first tasks")
             with deployment.meter(count) as meter:
                 meter.count -= self._count_ended(keys)
@@ -88,15 +90,11 @@ class Service:
     @contextmanager
     def running_landed_workers(self, count: int, **environment: str) -> Iterator[None]:
         """Start further workers, and enter the block when all of them are ready."""
-
-        def count_workers() -> int:
-            return self.deployment.db.execute("SELECT FROM landed.landed_workers").rowcount
-
-        expected = count_workers() + count
+        expected = self._count_workers() + count
         with ExitStack() as workers:
             for _ in range(count):
                 workers.enter_context(self.deployment.running(self._command, **environment))
-            wait_until(lambda: count_workers() >= expected, "the workers", interval_s=0.1)
+            wait_until(lambda: self._count_workers() >= expected, "the workers", interval_s=0.1)
             yield
 
     def run_backlog(self, kind: str, count: int) -> Meter:
@@ -106,6 +104,9 @@ class Service:
             meter.count -= self._count_ended(keys)
             self.deployment.wait_for("end", keys)
         return meter
+
+    def _count_workers(self) -> int:
+        return self.deployment.db.execute("SELECT FROM landed.landed_workers").rowcount
 
     def _count_ended(self, keys: range) -> int:
         return len(self.deployment.marks("end").keys() & keys)
