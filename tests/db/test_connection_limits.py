@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import json
 import os
-import re
 import sys
 import threading
 import time
@@ -694,35 +693,3 @@ def test_doctor_prints_the_connections_of_each_process_beside_the_limit(plan, mo
     assert json.loads(capsys.readouterr().out)["connections"]["worker"]["landed"] == 17
     run(["doctor", "--app", "shop:landed", "--processes", "2"])
     assert "replaced: at most 75 (51 for Landed, 9 for the event log" in capsys.readouterr().out
-
-
-@pytest.mark.parametrize(
-    ("driver", "options", "advice"),
-    [
-        ("asyncpg", {}, "pool_size=11, max_overflow=4"),
-        ("asyncpg", {"pool_size": 2, "max_overflow": 1}, "pool_size=3, max_overflow=0"),
-        ("asyncpg", {"pool_size": 3, "max_overflow": 0}, None),
-        ("asyncpg", {"pool_size": 11}, None),
-        ("asyncpg", {"pool_size": 0}, None),
-        ("asyncpg", {"poolclass": NullPool}, None),
-        ("psycopg", {}, None),
-    ],
-)
-def test_doctor_advises_a_pool_size_if_async_functions_would_reconnect(
-    plan, monkeypatch, capsys, driver, options, advice
-):
-    landed = Landed("shop", plan.engine(driver, **{"poolclass": None, **options}))
-
-    def ship(db: Session) -> None: ...
-
-    async def ship_async(db: AsyncSession) -> None: ...
-
-    function = ship_async if driver in ASYNC_DRIVERS else ship
-    landed.job(name="shared")(function)
-    landed.job(name="limited", concurrency=3)(function)
-    asyncio.run(landed.start())
-    monkeypatch.setitem(sys.modules, "shop", SimpleNamespace(landed=landed))
-    capsys.readouterr()
-    assert run(["doctor", "--app", "shop:landed"]) == 0
-    printed = re.findall(r"pool_size=\d+, max_overflow=\d+", capsys.readouterr().out)
-    assert printed == ([advice] if advice else [])

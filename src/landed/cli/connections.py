@@ -5,19 +5,12 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
-from sqlalchemy import QueuePool
-
 from landed.db.engines import allowance_of, pool_limit, sync_engine_of
 from landed.ops.worker import count_worker_connections
 from landed.resources import engine_of
-from landed.worker.execution.failures import HandlingSettings
-from landed.worker.execution.slots import Slots
-from landed.worker.transaction.sessions import AsyncHandler
 
 if TYPE_CHECKING:
-    from landed.app import Landed
     from landed.cli.database import OpenedDatabase
-    from landed.worker.definitions.registry import Registry
 
 # A superuser ignores the limits of roles and databases, and may use the reserved connections.
 _LIMITS: Final = """
@@ -118,29 +111,3 @@ def count_connections(db: OpenedDatabase, processes: int | None) -> ConnectionBu
         processes=processes,
         all_processes=None if processes is None else per_worker.multiply(processes + 1),
     )
-
-
-def advise_on_pool_size(app: Landed, registry: Registry) -> list[str]:
-    """Return a remark if the application's pool keeps fewer connections than its async functions use."""
-    engine = engine_of(app._resources.keys.sessions)
-    # Any other pool, or one of size 0, keeps either no connections or all of them on purpose.
-    if engine is None or not isinstance(engine.pool, QueuePool) or not engine.pool.size():
-        return []
-    handlers = registry.all_handlers()
-    slots = Slots(handlers, HandlingSettings().concurrency, is_serial=False)
-    needed = slots.count_for(
-        handler for handler in handlers if isinstance(handler.function, AsyncHandler)
-    )
-    # The advice never raises the most connections of a process, which may be all that the server allows.
-    limit = pool_limit(sync_engine_of(engine))
-    advised_size = min(needed, limit or needed)
-    overflow = -1 if limit is None else limit - advised_size
-    pool_size = engine.pool.size()
-    if pool_size >= advised_size:
-        return []
-    remark = (
-        f"Without --concurrency, a worker runs up to {needed} async functions at once, on connections from "
-        f"your engine's pool, which keeps {pool_size}. If your workers are often that busy, save them the "
-        f"reconnecting with create_async_engine(url, pool_size={advised_size}, max_overflow={overflow})."
-    )
-    return [remark]

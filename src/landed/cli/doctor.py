@@ -73,7 +73,7 @@ def _doctor(
     """
     from landed._internal.keys import get_encryption_keys
     from landed.cli.admin import format_key_counts, keys_needed
-    from landed.cli.connections import advise_on_pool_size, count_connections
+    from landed.cli.connections import count_connections
     from landed.db import migrations
     from landed.ops.monitoring import invariants
     from landed.ops.triage import unknown_requests
@@ -103,8 +103,6 @@ def _doctor(
             for effect in effects_of(registry).definitions.values()
         }
         remarks += registry.warnings
-        if db.is_postgres:
-            remarks += advise_on_pool_size(db.app, registry)
         if db.app._resources.has_once and db.read_sync(lambda tx: _is_behind_pooler(tx.conn)):
             remarks += _advise_on_pooler(db.app)
         stranded = background.read_sync(lambda tx: releases.find_stranded(tx.conn, registry))

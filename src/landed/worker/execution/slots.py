@@ -81,7 +81,7 @@ class Slots:
         concurrency: int,
         *,
         is_serial: bool,
-        overdue: OverdueThreads | None = None,
+        overdue: OverdueThreads,
     ) -> None:
         # A function has one Handler for each event type. They share one Limits object.
         self._functions: dict[int, _FunctionSlots] = {}
@@ -104,7 +104,7 @@ class Slots:
         self._concurrency = concurrency
         self._reserved = 1 if sharing_count > 1 and concurrency >= _RESERVE_FROM else 0
         self._is_serial = is_serial
-        self._overdue = overdue or OverdueThreads()
+        self._overdue = overdue
         self._running = 0
         self._running_shared = 0
         self._running_long = 0
