@@ -48,7 +48,8 @@ def test_a_task_with_two_overdue_threads_waits_until_one_ends(simulate, end):
         await asyncio.sleep(20)
         assert fleet.steps[1].count("start") > 2
         assert ((await fleet.status("limited", 1)).state == "done") == (end == "success")
-        assert await fleet.incidents() == []
+        assert await read_summaries(fleet) == ([] if end == "success" else [HELD_BACK])
+        assert fleet.count_incidents() == 1
 
     simulate(story, timeout=2, backoff=1)
 

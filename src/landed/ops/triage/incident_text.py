@@ -348,8 +348,8 @@ KINDS: Final[Mapping[str, IncidentText]] = {
         "is held back by calls that do not end",
         "Earlier calls of {function} are still running after their timeout, and Python cannot stop a "
         "thread. The worker starts no more of this work until one of them ends, or until you restart it. "
-        "Look for an endless loop, or a network call without a timeout. This incident closes after the "
-        "next attempt.",
+        "Look for an endless loop, or a network call without a timeout. This incident closes when the "
+        "work succeeds.",
         (_ACKNOWLEDGE, _DISCARD),
     ),
     NEVER_FINISHES: IncidentText(

@@ -442,21 +442,16 @@ class FailureRecorder:
 
     async def _store(self, task: LoadedTask, write: Callable[[AppConnection], object]) -> None:
         def write_if_held(db: AppConnection) -> None:
-            close = partial(
-                incidents.close_subjects, db, [task.row.task_id], note="its attempt has ended"
-            )
             # A task with atomic=False holds no row lock. Only its lease shows that no other worker runs it.
-            if not task.is_atomic:
-                if not claims.lock_if_held(db.conn, task.claim):
-                    return
-                close(only=incidents.OVERDUE)
-            write(db)
-            if task.row.last_error == _HELD_BACK:
-                close(only=incidents.HELD_BACK)
+            if claims.lock_if_held(db.conn, task.claim):
+                incidents.close_subjects(
+                    db, [task.row.task_id], only=incidents.OVERDUE, note="its attempt has ended"
+                )
+                write(db)
 
         while True:
             try:
-                await self._database.transact(write_if_held)
+                await self._database.transact(write if task.is_atomic else write_if_held)
             except StorageError as e:
                 if is_lock_timeout(e) and self._database.monotonic_ms() < task.locked_until_ms:
                     continue
