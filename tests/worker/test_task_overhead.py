@@ -73,7 +73,7 @@ async def test_a_follow_up_starts_without_a_poll_while_a_backlog_waits(app_db, m
     may_end = asyncio.Event()
     started = []
 
-    @app.landed.job
+    @app.landed.job(timeout=NEVER_S)
     async def step(db: AsyncSession, n: int) -> None:
         started.append(n)
         if len(started) == 1:
