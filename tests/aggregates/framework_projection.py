@@ -14,10 +14,9 @@ from landed.flask import init_app
 from tests.aggregates.shop import Card, evolve_card, issue
 
 
-def with_django(url: str):
+def configure_django(url: str) -> None:
     import django
     from django.conf import settings
-    from django.db import connection, models
 
     parts = make_url(url)
     database = {"ENGINE": f"django.db.backends.{parts.get_backend_name()}", "NAME": parts.database}
@@ -28,6 +27,12 @@ def with_django(url: str):
         database["OPTIONS"] = dict(parts.query)
     settings.configure(DATABASES={"default": database}, INSTALLED_APPS=["landed.django"])
     django.setup()
+
+
+def with_django(url: str):
+    from django.db import connection, models
+
+    configure_django(url)
 
     class Balance(models.Model):
         purse = models.TextField(primary_key=True)

@@ -204,7 +204,7 @@ class TableProjection:
             progress: Called after each page of events, and at the end.
 
         Raises:
-            StorageError: The projection has stopped at an event, or made no progress for a minute.
+            StorageError: The projection is paused, has stopped at an event, or made no progress for a minute.
         """
         # As in a worker, the functions must not see the caller's tenant or its other context variables.
         return await asyncio.create_task(self._rebuild(progress), context=self._context.copy())
@@ -215,6 +215,10 @@ class TableProjection:
         await runtime.run_off_loop(runtime.prepare)
         database = runtime.database.for_worker()
         projector = Projector(definition, runtime, self._log, database)
+        if (await projector.load_cursor()).is_paused:
+            raise StorageError(
+                f"The projection {self.name} is paused. Run `landed resume projection {self.name}` first."
+            )
         began_us = await database.transact(
             lambda db: projection_cursors.request_rebuild(
                 db, self.name, definition.version, definition.handled
@@ -299,6 +303,7 @@ class Projections:
         return any(
             cursor.name in self.by_name
             and cursor.subject not in stopped
+            and not cursor.is_paused
             and cursor.state.after < info.position
             for cursor in cursors
         )
@@ -310,6 +315,7 @@ class Projections:
                     f"The projection {projection.name} has no function. Add one with "
                     f"@{projection.name}.on(cards, Redeemed), and import its module at startup."
                 )
+            registry.projections.add(projection.name)
             registry.loop_factories.append(partial(self._create_projector, projection._definition))
 
     def _create_projector(self, definition: ProjectionDefinition, context: Any) -> Projector:

@@ -23,6 +23,7 @@ from sqlalchemy.util import await_only
 from landed._internal.errors import ConfigurationError, LandedError, StorageError
 from landed._internal.instrumentation import suppress_spans
 from landed._internal.task_errors import RetryTransactionError
+from landed.aggregates.crash_guard import CrashGuard
 from landed.aggregates.events import read_events
 from landed.aggregates.handlers import is_restored
 from landed.aggregates.model import ERASING, INTERNAL, Aggregate, Names
@@ -378,6 +379,8 @@ class Projector:
         )
         self._handler = Handler(name=self.name, function=runtime.wrap_handler(spec, _call_work))
         self._is_async = spec.is_async
+        self._timeout_s = definition.limits.timeout_s or TIMEOUT_S
+        self._guard = CrashGuard(definition.name, database)
         self._page_size = PageSize(PAGE, LandedError, TimeoutError)
         self._writes_max = PAGE
         self._pause_ms = _PAUSE_FIRST_MS
@@ -396,9 +399,16 @@ class Projector:
             return cursors[0]
         return await self._database.transact(lambda db: projection_cursors.lock_cursor(db, name))
 
+    async def run_alone(self) -> int:
+        """Apply the next page before the worker starts other work, if it may have killed a process."""
+        return await self._guard.run_trial(self.run_once, self._timeout_s)
+
     async def run_once(self) -> int:
         """Apply the next page of the feed, and return the number of entries, or 0 if there was none."""
         self._cursor = await self.load_cursor()
+        if self._cursor.is_paused:
+            self.failure = "It is paused"
+            return 0
         revision, until_ms = self._paused
         if revision == self._cursor.revision and self._database.monotonic_ms() < until_ms:
             return 0
@@ -451,6 +461,11 @@ class Projector:
                     f"passed such events. {_rebuild_hint(definition)}"
                 )
             return 1
+        if (about := await self._guard.find_fatal_call(self._cursor)) is not None:
+            raise _StopError(
+                f"Its process died repeatedly at {about}. Look for a crash, a lack of memory or a "
+                "blocked event loop. It is tried again when a worker starts, or when you pause and resume it"
+            )
         info = await self._log.run_on_log(lambda log: log.info(timeout_s=_READ_S))
         if state.log is None:
             return await self._reset(info)
@@ -485,7 +500,7 @@ class Projector:
             )
             commit = partial(self._commit, next_state, self._cursor.behind_since)
             try:
-                is_committed = await commit(reset, tenant, forget)
+                is_committed = await commit(reset, tenant, forget, about="its reset")
             except _FunctionError as error:
                 # A tenant whose aggregates were all erased may be gone.
                 if has_events or not isinstance(error.__cause__, ActivationError):
@@ -600,7 +615,8 @@ class Projector:
         After a failure, ever fewer writes share a transaction, until the failing one is alone.
         """
         while writes:
-            count = _count_same_tenant(writes[: self._writes_max])
+            writes_max = 1 if self._guard.is_in_trial else self._writes_max
+            count = _count_same_tenant(writes[:writes_max])
             write = _merge_writes(writes[:count])
             state = self._cursor.state
             next_state = msgspec.structs.replace(
@@ -618,7 +634,7 @@ class Projector:
             )
             try:
                 if not await self._commit(
-                    next_state, behind_since, work, write.tenant, save_versions
+                    next_state, behind_since, work, write.tenant, save_versions, about=write.about
                 ):
                     return False
             except _FunctionError as error:
@@ -638,6 +654,8 @@ class Projector:
         work: _Work | None = None,
         tenant: str | None = None,
         record: Callable[[AppConnection], None] = lambda _: None,
+        *,
+        about: str = "",
     ) -> bool:
         """Commit a new state with ``record`` and the application's ``work``.
 
@@ -658,10 +676,15 @@ class Projector:
         if work is None:
             is_committed = await self._database.transact(move)
         else:
-            is_committed = await self._call(work, tenant, move)
+            call = partial(self._call, work, tenant, move)
+            is_committed = await self._guard.run_marked(cursor, about, call)
         revision = cursor.revision if state == cursor.state else cursor.revision + 1
         self._cursor = cursor._replace(
-            revision=revision, state=state, behind_since=behind_since, checked_at=cursor.read_us
+            revision=revision,
+            state=state,
+            behind_since=behind_since,
+            checked_at=cursor.read_us,
+            mark=None,
         )
         return is_committed
 
@@ -669,7 +692,7 @@ class Projector:
         self, work: _Work, tenant: str | None, move: Callable[[AppConnection], bool]
     ) -> bool:
         cause = Cause(kind="projection", id=self._definition.name, tenant=tenant)
-        timeout_s = self._definition.limits.timeout_s or TIMEOUT_S
+        timeout_s = self._timeout_s
         invocation = Invocation(
             self._handler,
             HandlerCall(argument=work, cause=cause, subject=self.name, span={}),

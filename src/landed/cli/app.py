@@ -40,7 +40,10 @@ COMMANDS: Final = {
     },
     "Operate": {
         "incidents": ("incidents", "List, show and resolve incidents."),
-        "pause": ("pauses", "Pause a function, an Api, a source's handlers or an outbox."),
+        "pause": (
+            "pauses",
+            "Pause a function, an Api, a source's handlers, an outbox or a projection.",
+        ),
         "resume": ("pauses", "End a pause."),
         "cancel": ("cancel", "Cancel the waiting work of a function."),
         "explain": (

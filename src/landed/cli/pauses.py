@@ -21,10 +21,11 @@ class Kind(StrEnum):
     API = "api"
     SOURCE = "source"
     OUTBOX = "outbox"
+    PROJECTION = "projection"
 
 
 KindArgument = Annotated[
-    Kind, typer.Argument(metavar="KIND", help="function, api, source or outbox.")
+    Kind, typer.Argument(metavar="KIND", help="function, api, source, outbox or projection.")
 ]
 NameArgument = Annotated[
     str,
@@ -38,7 +39,7 @@ NameArgument = Annotated[
 def pause(
     db: OpenedDatabase, action: Action, kind: KindArgument, name: NameArgument
 ) -> CommandResult:
-    """Pause a function, an Api, a source's handlers or an outbox.
+    """Pause a function, an Api, a source's handlers, an outbox or a projection.
 
     Within two seconds, no worker starts its work. Running attempts finish, and new work stays queued. Deadlines
     still apply. `landed incidents list` shows the pause until you resume it.
@@ -62,7 +63,7 @@ def pause(
 def resume(
     db: OpenedDatabase, action: Action, kind: KindArgument, name: NameArgument
 ) -> CommandResult:
-    """Resume a function, an Api, a source's handlers or an outbox.
+    """Resume a function, an Api, a source's handlers, an outbox or a projection.
 
     Example: landed resume function charge --app shop:landed --reason "the fix is deployed"
     """

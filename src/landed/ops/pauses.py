@@ -1,4 +1,4 @@
-"""Pausing and resuming a function, an API, a source's handlers or an outbox, with an audit record."""
+"""Pausing and resuming a function, an API, a source's handlers, an outbox or a projection, with an audit record."""
 
 from __future__ import annotations
 
@@ -13,12 +13,12 @@ from landed.effects.registry import effects_of
 from landed.inbox.registry import sources_of
 from landed.ops.audit import Action, ActionResult, Details, perform
 from landed.worker.definitions.registry import Registry
-from landed.worker.store import incidents, pauses
+from landed.worker.store import incidents, pauses, projection_cursors
 from landed.worker.store.pauses import KINDS, Pause, parse_scope, scope_of
 
 
 class PauseTarget(NamedTuple):
-    """A function, an API, a source or an outbox that an operator can pause."""
+    """A function, an API, a source, an outbox or a projection that an operator can pause."""
 
     kind: str
     name: str
@@ -42,6 +42,8 @@ def _registered_targets(registry: Registry) -> Iterator[PauseTarget]:
         yield PauseTarget("api", api, (scope_of("api", api),))
     for name in registry.destinations:
         yield PauseTarget("outbox", name, (scope_of("outbox", name),))
+    for name in registry.projections:
+        yield PauseTarget("projection", name, (scope_of("projection", name),))
 
 
 def list_targets(conn: Connection, registry: Registry) -> list[tuple[PauseTarget, Pause | None]]:
@@ -62,7 +64,7 @@ def list_targets(conn: Connection, registry: Registry) -> list[tuple[PauseTarget
 def pause(
     db: AppConnection, action: Action, registry: Registry, kind: str, name: str
 ) -> ActionResult:
-    """Keep all workers from starting the work of a function, an API, a source or an outbox.
+    """Keep all workers from starting the work of a function, an API, a source, an outbox or a projection.
 
     Raises:
         ActionRejectedError: The application has no such name, or it is already paused.
@@ -112,6 +114,9 @@ def resume(
             raise ActionRejectedError(f"The {kind} {name} is not paused.")
         for scope in resumed_scopes:  # an outbox that has paused itself has an incident
             incidents.close_subject(db, subject_id=scope, by=action.actor, note=action.reason)
+        if kind == "projection":  # a fix that was deployed during the pause has had no trial
+            for cursor in projection_cursors.load_cursors(db, name):
+                projection_cursors.remove_mark(db, cursor)
         return {"is_paused": True, "paused_because": current_pause.reason}, {"is_paused": False}
 
     return perform(db, action, "queue.resume", f"{kind}/{name}", work)

@@ -35,7 +35,15 @@ from landed.outbox.publisher import create_publishers
 from landed.worker.definitions.registry import Registry
 from landed.worker.dispatch.context import WorkerContext
 from landed.worker.dispatch.dispatcher import Dispatcher, QueueRunner
-from landed.worker.dispatch.loops import POLL_S, Grace, Loop, Wakeup, WorkerRun, notify_nobody
+from landed.worker.dispatch.loops import (
+    POLL_S,
+    Grace,
+    Loop,
+    Wakeup,
+    WorkerRun,
+    notify_nobody,
+    report_failure,
+)
 from landed.worker.dispatch.restore_detection import RestoreWatcher
 from landed.worker.dispatch.stalls import Progress
 from landed.worker.execution.cron import Scheduler
@@ -197,6 +205,7 @@ class Worker:
         is_watched = runtime is not None and not runtime.is_in_harness
         is_dev = runtime is not None and runtime.is_dev
         self._watchers = [RestoreWatcher(database, is_detecting=not is_dev)] if is_watched else []
+        self._unchecked = list(loops)
         self._database = database
         self._runtime = runtime
         self._serves_all_queues = serves_all_queues
@@ -245,6 +254,7 @@ class Worker:
                 self._listen(stack)
                 if not self._worker_run.grace.is_embedded:  # a web process still serves requests
                     stack.enter_context(progress.watching("overdue threads", self._blocked_since_s))
+                await self._run_suspects()
                 await dispatcher.run()
             await self._mark_end()
         except Exception:
@@ -263,6 +273,21 @@ class Worker:
         ]
         idle = [loop.idle_since_s() for loop in self.loops if isinstance(loop, QueueRunner)]
         return max(*held_back, *idle) if held_back else math.inf
+
+    async def _run_suspects(self) -> int:
+        """Let each loop that may have killed a process run alone, and return the number of items."""
+        total = 0
+        while self._unchecked and not self.is_stopping:
+            loop = self._unchecked.pop(0)
+            if hasattr(loop, "run_alone"):
+                with self._worker_run.round(loop.name), suppress_spans():
+                    trial = asyncio.ensure_future(loop.run_alone())
+                    await self._worker_run.wait_for(trial)
+                try:
+                    total += 0 if trial.cancelled() else trial.result()
+                except Exception as e:  # noqa: BLE001  # one loop's failure must not stop the others
+                    report_failure(self._on_event, loop.name, e)
+        return total
 
     async def _send_heartbeats(self) -> None:
         """Keep this worker in the list of workers, and release the locks of lost ones, until cancelled."""
@@ -320,7 +345,7 @@ class Worker:
         ``landed worker --once`` and tests use this method. Work that is due later stays in the
         queue.
         """
-        total = 0
+        total = await self._run_suspects()
         for _ in range(rounds_max):
             processed = 0
             with suppress_spans():

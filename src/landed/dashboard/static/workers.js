@@ -15,7 +15,7 @@ function fill(id, rows) {
 const functionLink = (name, table) => h("a", { href: link({ function: name }), "data-focus": `${table}/${name}` }, name);
 const duration = (seconds) => (seconds < 90 ? `${Math.round(seconds)} s` : seconds < 5400 ? `${Math.round(seconds / 60)} min` : `${Math.round(seconds / 3600)} h`);
 
-const KINDS = { function: "Function", api: "API", source: "Source", outbox: "Outbox" };
+const KINDS = { function: "Function", api: "API", source: "Source", outbox: "Outbox", projection: "Projection" };
 const NOTES = {
   pause: "All workers stop starting its work within two seconds. Running attempts finish, and new work stays queued. An effect is still cancelled at its deadline.",
   resume: "Workers start its queued work, oldest first.",

@@ -973,6 +973,8 @@ def _describe_unknown(attempt: Row[Any]) -> str:
 
 def describe_backlog(conn: Connection, scope: str) -> Sequence[tuple[str, str]]:
     """Return the amount of work that waits for a pause to end, as a display row."""
+    if pauses.parse_scope(scope)[0] == "projection":  # it has no tasks
+        return []
     count = pauses.count_waiting(conn, scope, limit=_WAITING_MAX)
     more = "+" if count == _WAITING_MAX else ""
     noun = "task" if count == 1 else "tasks"

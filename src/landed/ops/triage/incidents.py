@@ -125,7 +125,7 @@ def stalled_projections(db: AppConnection) -> Iterator[DerivedIncident]:
     stalled = [cursor for cursor in projection_cursors.load_cursors(db) if cursor.is_stalled]
     reported = projection_cursors.find_stopped(db) if stalled else set()
     for cursor in stalled:
-        if cursor.subject not in reported:
+        if cursor.subject not in reported and not cursor.is_paused:
             info = SubjectInfo("projection_stalled", cursor.subject, {"detail": cursor.name})
             id = f"projection.{cause_digest(cursor.name)}"
             yield DerivedIncident(id, cursor.checked_at, 1, info)

@@ -244,6 +244,7 @@ class Registry:
     """The schedules of cron jobs, by job name."""
     loop_factories: list[Callable[[Any], Any]] = field(default_factory=list)
     """Each builds a further worker loop from a ``WorkerContext``."""
+    projections: set[str] = field(default_factory=set)
     inbox_queues: set[str] = field(default_factory=set)
     """The queue names of the inboxes that read from a broker."""
     retention_s: float | None = None

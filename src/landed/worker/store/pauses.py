@@ -1,4 +1,4 @@
-"""Scopes, which name the tasks of a function, an API, a source or an outbox, and their pauses.
+"""Scopes, which name the work of a function, an API, a source, an outbox or a projection, and their pauses.
 
 A pause changes no task. Every claim returns the paused scopes, and each worker maps them to its own
 functions. A pause therefore also covers a handler that is deployed or renamed while it lasts.
@@ -19,6 +19,7 @@ _PREFIXES: Final = {
     "api": "effect:",
     "source": "source:",
     "outbox": "publish:",
+    "projection": "function:projection:",  # 0.1.0 cannot parse a scope with a new prefix
 }
 """The scope of an API or an outbox is the name of its queue."""
 KINDS: Final = tuple(_PREFIXES)
@@ -32,7 +33,7 @@ def scope_of(kind: str, name: str) -> str:
 
 def parse_scope(scope: str) -> tuple[str, str]:
     """Return the kind and the name that ``scope_of`` was given."""
-    kind = next(kind for kind, prefix in _PREFIXES.items() if scope.startswith(prefix))
+    kind = next(kind for kind in reversed(KINDS) if scope.startswith(_PREFIXES[kind]))
     return kind, scope.removeprefix(_PREFIXES[kind])
 
 

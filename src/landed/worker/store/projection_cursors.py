@@ -11,12 +11,13 @@ from typing import Final, NamedTuple
 from uuid import UUID
 
 import msgspec
-from sqlalchemy import delete, func, select, update
+from sqlalchemy import delete, exists, func, select, update
 
 from landed.db.connection import AppConnection, insert_into, is_among
 from landed.db.tables import incidents as incident_rows
-from landed.db.tables import projection_cursors, projection_versions
+from landed.db.tables import projection_cursors, projection_versions, queues
 from landed.worker.store import incidents
+from landed.worker.store.pauses import scope_of
 
 REMOVED_AT_ONCE: Final = 1000
 STOPPED: Final = "projection_stopped"
@@ -49,6 +50,22 @@ class ProjectionState(msgspec.Struct, frozen=True, kw_only=True):
     """The number of events applied before that, as an estimate of the rebuild's size."""
 
 
+class CallMark(msgspec.Struct, frozen=True):
+    """The evidence that a call of a projection has begun and not ended. See ``aggregates/crash_guard.py``."""
+
+    id: UUID | None
+    """None once the death in this call has been counted."""
+    about: str
+    """The event, as an incident names it."""
+    deaths: int
+
+
+class _MarkedState(msgspec.Struct):
+    """The mark within the JSON of a state. Any release that stores progress thereby removes it."""
+
+    mark: CallMark | None = None
+
+
 class ProjectionCursor(NamedTuple):
     """A projection's row, as it was read at ``read_us``. Times are Unix microseconds."""
 
@@ -60,6 +77,8 @@ class ProjectionCursor(NamedTuple):
     """The time of the events that are being applied, or None if the projection has caught up."""
     checked_at: int
     read_us: int
+    is_paused: bool
+    mark: CallMark | None
 
     @property
     def subject(self) -> str:
@@ -94,17 +113,30 @@ def queue_of(name: str) -> str:
     return f"projection:{name}"
 
 
+_IS_PAUSED: Final = exists().where(
+    queues.c.queue == scope_of("projection", "") + projection_cursors.c.name,
+    queues.c.paused_at.is_not(None),
+)
+
+
 def load_cursors(db: AppConnection, name: str | None = None) -> list[ProjectionCursor]:
     """Return the cursor of the named projection, if it has one, or of all projections."""
-    query = select(projection_cursors, db.now).order_by(projection_cursors.c.name)
+    query = select(projection_cursors, db.now, _IS_PAUSED).order_by(projection_cursors.c.name)
     rows = db.conn.execute(
         query if name is None else query.where(projection_cursors.c.name == name)
     )
     return [
         ProjectionCursor(
-            cursor_name, revision, msgspec.json.decode(state, type=ProjectionState), *times
+            cursor_name,
+            revision,
+            msgspec.json.decode(state, type=ProjectionState),
+            behind_since,
+            checked_at,
+            read_us,
+            is_paused,
+            msgspec.json.decode(state, type=_MarkedState).mark,
         )
-        for cursor_name, revision, state, *times in rows
+        for cursor_name, revision, state, behind_since, checked_at, read_us, is_paused in rows
     ]
 
 
@@ -127,9 +159,14 @@ def advance(
 
     Return whether the row was still at ``cursor.revision``. It stays locked until the commit.
     """
-    values: dict[str, object] = {"behind_since": behind_since, "checked_at": db.now}
+    encoded = msgspec.json.encode(state).decode()
+    values: dict[str, object] = {
+        "state": encoded,
+        "behind_since": behind_since,
+        "checked_at": db.now,
+    }
     if state != cursor.state:
-        values |= {"state": msgspec.json.encode(state).decode(), "revision": cursor.revision + 1}
+        values["revision"] = cursor.revision + 1
     if not _update(db, cursor, values):
         return False
     incidents.close_subjects(db, [cursor.subject], note="The projection continues.")
@@ -222,6 +259,28 @@ def _update(db: AppConnection, cursor: ProjectionCursor, values: Mapping[str, ob
     return (
         db.conn.execute(update(projection_cursors).where(*is_current).values(values)).rowcount == 1
     )
+
+
+# --- The mark of a call
+
+
+def lock_if_unchanged(db: AppConnection, cursor: ProjectionCursor, *, waits: bool = False) -> bool:
+    """Lock a cursor. Return ``False`` if its revision or mark has changed, or another process has the lock."""
+    query = select(projection_cursors.c.state).filter_by(name=cursor.name, revision=cursor.revision)
+    state = db.conn.scalar(query.with_for_update(skip_locked=not waits))
+    return state is not None and msgspec.json.decode(state, type=_MarkedState).mark == cursor.mark
+
+
+def replace_mark(db: AppConnection, cursor: ProjectionCursor, mark: CallMark) -> bool:
+    """Store a mark. Return ``False`` if another process has changed or locked the cursor."""
+    encoded = msgspec.json.encode({**msgspec.structs.asdict(cursor.state), "mark": mark}).decode()
+    return lock_if_unchanged(db, cursor) and _update(db, cursor, {"state": encoded})
+
+
+def remove_mark(db: AppConnection, cursor: ProjectionCursor) -> None:
+    """Remove a cursor's mark and its count of deaths, unless another process has replaced it."""
+    if cursor.mark is not None and lock_if_unchanged(db, cursor, waits=True):
+        _update(db, cursor, {"state": msgspec.json.encode(cursor.state).decode()})
 
 
 # --- The applied version of each aggregate
