@@ -38,6 +38,7 @@ from landed.worker.definitions.attempt_scope import HandlerError
 from landed.worker.definitions.registry import Handler
 from landed.worker.definitions.signatures import FunctionLimits, FunctionSpec
 from landed.worker.definitions.tenants import ActivationError
+from landed.worker.dispatch.overdue import OverdueThreads, ThreadLimitError
 from landed.worker.dispatch.stalls import excluding_from_round
 from landed.worker.execution.atomic_caller import AtomicCaller, CallTransaction, Invocation
 from landed.worker.execution.failures import FailureLogEntry, describe_failure
@@ -381,6 +382,9 @@ class Projector:
         self._is_async = spec.is_async
         self._timeout_s = definition.limits.timeout_s or TIMEOUT_S
         self._guard = CrashGuard(definition.name, database)
+        self._threads = OverdueThreads()
+        self._overdue_span = range(0)
+        """The cursor's positions within the last transaction that left a thread running."""
         self._page_size = PageSize(PAGE, LandedError, TimeoutError)
         self._writes_max = PAGE
         self._pause_ms = _PAUSE_FIRST_MS
@@ -615,7 +619,9 @@ class Projector:
         After a failure, ever fewer writes share a transaction, until the failing one is alone.
         """
         while writes:
-            writes_max = 1 if self._guard.is_in_trial else self._writes_max
+            # Halving would lose a process or a thread in each step.
+            is_suspect = self._guard.is_in_trial or self._is_in_overdue_span()
+            writes_max = 1 if is_suspect else self._writes_max
             count = _count_same_tenant(writes[:writes_max])
             write = _merge_writes(writes[:count])
             state = self._cursor.state
@@ -647,6 +653,9 @@ class Projector:
                 del writes[:count]
         return True
 
+    def _is_in_overdue_span(self) -> bool:
+        return self._cursor.state.after in self._overdue_span and self._threads.count(self.name) > 0
+
     async def _commit(
         self,
         state: ProjectionState,
@@ -676,7 +685,7 @@ class Projector:
         if work is None:
             is_committed = await self._database.transact(move)
         else:
-            call = partial(self._call, work, tenant, move)
+            call = partial(self._call, work, tenant, move, state.after)
             is_committed = await self._guard.run_marked(cursor, about, call)
         revision = cursor.revision if state == cursor.state else cursor.revision + 1
         self._cursor = cursor._replace(
@@ -689,8 +698,13 @@ class Projector:
         return is_committed
 
     async def _call(
-        self, work: _Work, tenant: str | None, move: Callable[[AppConnection], bool]
+        self, work: _Work, tenant: str | None, move: Callable[[AppConnection], bool], until: int
     ) -> bool:
+        span = (
+            self._overdue_span
+            if self._is_in_overdue_span()
+            else range(self._cursor.state.after, until)
+        )
         cause = Cause(kind="projection", id=self._definition.name, tenant=tenant)
         timeout_s = self._timeout_s
         invocation = Invocation(
@@ -702,9 +716,15 @@ class Projector:
         )
         error: BaseException
         try:
+            self._threads.check_limit(self.name, span)
             with excluding_from_round(), running_projection(self._definition.name):
                 return await self._caller.run(invocation)
+        except ThreadLimitError as limit_error:
+            raise _FunctionError(str(limit_error)) from None
         except TimeoutError:
+            if invocation.overdue_thread is not None:
+                self._threads.add(self.name, span, invocation.overdue_thread)
+                self._overdue_span = span
             error = TimeoutError(f"The function exceeded its timeout of {timeout_s:g} s.")
         except HandlerError as handler_error:
             error = handler_error.cause

@@ -87,6 +87,7 @@ from landed.worker.definitions.signatures import (
     to_comparable,
 )
 from landed.worker.definitions.tenants import ActivationError
+from landed.worker.dispatch.overdue import OverdueThreads, ThreadLimitError
 from landed.worker.jobs import CallOptions, Enqueued, ResultState, TaskDefinition
 from landed.worker.runtime import Runtime
 from landed.worker.store.subscriptions import Subscription, effect_topic
@@ -195,6 +196,7 @@ class Effect(TaskDefinition[Result], Generic[P]):
             self._arguments.order = order_by
         self._version = None if version is None else self._arguments.template("version", version)
         self._latest_wins = latest_wins
+        self._threads = OverdueThreads()
         self._lookup: FunctionSpec | None = None
         self._final_after_s: float | None = None
         self._tombstone: FunctionSpec | None = None
@@ -862,11 +864,13 @@ class Effect(TaskDefinition[Result], Generic[P]):
                         self.function,
                         client,
                         arguments,
-                        effect.tenant,
-                        return_late,
-                        scope.enter,
+                        effect,
+                        threads=self._threads,
+                        timeout_s=deadline.left_s,
+                        on_late=return_late,
+                        around=scope.enter,
                     )
-        except ActivationError as e:  # the function has not been called
+        except (ActivationError, ThreadLimitError) as e:  # the function has not been called
             log_error(effect, e)
             recorder.close()
             slot.is_api_at_fault = False
@@ -964,7 +968,15 @@ class Effect(TaskDefinition[Result], Generic[P]):
             arguments = defaults | self.arguments(payload)
             client = client_for(function, recorder)
             with recording(recorder):
-                return await invoke(self._runtime, function, client, arguments, effect.tenant)
+                return await invoke(
+                    self._runtime,
+                    function,
+                    client,
+                    arguments,
+                    effect,
+                    threads=self._threads,
+                    timeout_s=deadline.left_s,
+                )
         except Exception as e:
             log_error(effect, e)
             raise

@@ -6,6 +6,7 @@ import asyncio
 import logging
 import math
 import secrets
+from collections import deque
 from collections.abc import AsyncGenerator, Callable, Iterator, Mapping, Sequence
 from contextlib import aclosing, suppress
 from dataclasses import dataclass, field
@@ -22,6 +23,8 @@ from landed.db.pools import Priority
 from landed.db.tables import tasks
 from landed.inbox.receipts import NewReceipt, store_receipts
 from landed.worker.dispatch.context import WorkerContext
+from landed.worker.dispatch.overdue import OverdueThreads
+from landed.worker.execution.atomic_caller import discard_outcome
 from landed.worker.store import broker_status
 from landed.worker.store.tasks import HANDLE_QUEUE
 
@@ -29,6 +32,8 @@ TOMBSTONE: Final = "tombstone"
 """The type of a Kafka record without a value."""
 SILENCE_S: Final = 30.0
 """A reader that yields nothing for this long is closed and started again."""
+DECODE_S: Final = 30.0
+"""A batch is read again if none of its messages was decoded in such an interval."""
 RETRY_S: Final = 1.0
 BACKLOG_MAX: Final = 2000
 """Reading slows down while more tasks of the inbox than this wait in the database."""
@@ -130,6 +135,7 @@ class ReaderLoop:
         self._group = f"{context.database.context.name}.{name}"
         self._reader = get_reader()
         self._to_receipts = to_receipts
+        self._threads = OverdueThreads()
         self._notify = notify
         self._context = context
         handlers = [
@@ -272,12 +278,35 @@ class ReaderLoop:
         )
         return db.conn.execute(select(func.count()).select_from(rows)).scalar_one()
 
+    async def _decode(self, messages: Sequence[Message]) -> list[NewReceipt]:
+        """Classify messages on a thread, because that calls the application's ``decode=`` and validators."""
+        function = f"The decoder of {self.name}"
+        self._threads.check_limit(function, None)
+        waiting = deque(messages)
+
+        def decode() -> list[NewReceipt]:
+            receipts: list[NewReceipt] = []
+            while waiting:
+                receipts += self._to_receipts(waiting.popleft())
+            return receipts
+
+        work = asyncio.ensure_future(asyncio.to_thread(decode))
+        work.add_done_callback(discard_outcome)
+        try:
+            while True:
+                count = len(waiting)
+                await asyncio.wait([work], timeout=DECODE_S)
+                if work.done():
+                    return work.result()
+                if len(waiting) == count:
+                    self._threads.add(function, None, work)
+                    raise TimeoutError(f"{function} did not return within {DECODE_S:g} s")
+        finally:
+            waiting.clear()  # an abandoned thread takes no further message
+
     async def _store(self, messages: Sequence[Message]) -> None:
         """Store a batch of broker messages and commit, retrying until the database succeeds."""
-        # On a thread, because it runs the application's validators.
-        receipts = await asyncio.to_thread(
-            lambda: [receipt for message in messages for receipt in self._to_receipts(message)]
-        )
+        receipts = await self._decode(messages)
         self._context.crash_point("before_receipt_insert")
         for chunk in _split(receipts):
             while True:

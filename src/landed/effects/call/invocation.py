@@ -17,7 +17,6 @@ from landed._internal.errors import (
     Rejected,
     TenantError,
 )
-from landed._internal.process import on_thread
 from landed.effects.api import format_error
 from landed.effects.call.client import (
     RESULT_BYTES_MAX,
@@ -36,9 +35,12 @@ from landed.worker.definitions.signatures import (
     FunctionSpec,
 )
 from landed.worker.definitions.tenants import ActivationError, activate_tenant
+from landed.worker.dispatch.overdue import OverdueThreads
 from landed.worker.runtime import Runtime
 
 _LOG: Final = logging.getLogger("landed")
+_WAIT_SHARE: Final = 0.1
+"""A request through ``api`` times out just after its function, so a call waits briefly for such threads."""
 
 
 def client_for(function: FunctionSpec, recorder: RequestRecorder) -> ApiClient | SyncApiClient:
@@ -63,14 +65,19 @@ async def invoke(
     function: FunctionSpec,
     client: object,
     arguments: Mapping[str, Any],
-    tenant: str | None,
+    effect: EffectView,
+    *,
+    threads: OverdueThreads,
+    timeout_s: float,
     on_late: Callable[[Any], None] | None = None,
     around: Callable[[], AbstractContextManager[object]] = nullcontext,
 ) -> Any:
-    """Call an effect's function as its tenant. ``ActivationError`` means that it was not called.
+    """Call an effect's function as its tenant.
 
+    ``ActivationError`` and ``ThreadLimitError`` mean that it was not called.
     ``around()`` surrounds the function's body, in the thread or task that runs it.
     """
+    tenant = effect.tenant
     is_in_task = function.is_async or isinstance(client, ApiClient)
     around_thread = nullcontext if is_in_task else around
     around_task = around if is_in_task else nullcontext
@@ -87,7 +94,13 @@ async def invoke(
     result: Any = None
     if not function.is_async:
         # Not in a pool, which an API that hangs would fill for everyone else.
-        result = await on_thread(call_as_tenant, name=f"landed {function.name}", on_late=on_late)
+        result = await threads.call(
+            function.name,
+            effect.effect_id,
+            call_as_tenant,
+            wait_s=timeout_s * _WAIT_SHARE,
+            on_late=on_late,
+        )
         if not inspect.isawaitable(result):
             return result
     try:

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import inspect
 import json
+import logging
 import math
 from collections import defaultdict
 from collections.abc import Callable, Sequence
@@ -22,7 +23,6 @@ import msgspec
 from sqlalchemy import ColumnElement, Connection, RowMapping, Select, func, select, tuple_
 
 from landed._internal.fingerprint import parse_json
-from landed._internal.process import on_thread
 from landed._internal.task_errors import ActionRejectedError
 from landed.db.connection import AppConnection
 from landed.db.tables import audit_log, incidents, receipts
@@ -64,6 +64,7 @@ from landed.ops.triage.incidents import (
 )
 from landed.outbox.sinks import Delivered, OutgoingMessage, SendResult
 from landed.worker.definitions.registry import Registry
+from landed.worker.dispatch.overdue import OverdueThreads, ThreadLimitError
 from landed.worker.runtime import Runtime
 from landed.worker.store import tasks
 from landed.worker.store.incidents import (
@@ -703,6 +704,7 @@ class IncidentHook:
     def __init__(self, runtime: Runtime, function: Callable[[Json], Any]) -> None:
         self._runtime = runtime
         self._function = function
+        self._threads = OverdueThreads()
 
     async def send(self, message: OutgoingMessage) -> SendResult:
         """Call the application's ``on_incident`` function with each open incident behind an alert."""
@@ -722,10 +724,12 @@ class IncidentHook:
             if inspect.iscoroutinefunction(self._function):
                 await self._runtime.await_in_context(self._function(entry))
                 continue
-            returned = await on_thread(
-                partial(self._runtime.call_in_context, self._function, entry),
-                name="landed incident",
-            )
+            call = partial(self._runtime.call_in_context, self._function, entry)
+            try:
+                returned = await self._threads.call("on_incident", message.message_id, call)
+            except ThreadLimitError as e:  # a failed alert opens no incident
+                logging.getLogger("landed.alerts").warning("%s", e)
+                raise
             if inspect.isawaitable(returned):  # an `async def` under a synchronous decorator
                 await self._runtime.await_in_context(returned)
         return Delivered({})
