@@ -10,8 +10,7 @@ import logging
 import time
 from collections.abc import Callable, Mapping
 from contextlib import suppress
-from typing import Any, Final, NamedTuple
-from weakref import WeakKeyDictionary
+from typing import Any, Final
 
 import msgspec
 from sqlalchemy import Connection, Engine
@@ -50,15 +49,6 @@ _EXTRA: Final = "landed-python"
 _LOG: Final = logging.getLogger("landed")
 
 
-class _Inspected(NamedTuple):
-    name: str
-    signature: inspect.Signature
-    codec: ArgumentCodec
-
-
-_INSPECTED: Final[WeakKeyDictionary[Callable[..., Any], _Inspected]] = WeakKeyDictionary()
-
-
 class KeyedCall:
     """One call of ``landed.run``, in any kind of transaction.
 
@@ -87,7 +77,10 @@ class KeyedCall:
         self.invoke = functools.partial(function, *args, **kwargs)
         self._key = check_key(key)
         self._request = request_of(self._key)
-        self.name, signature, self._codec = _inspect_function(function)
+        inner = inspect.unwrap(getattr(function, "func", function))
+        self.name = full_name(inner if hasattr(inner, "__qualname__") else type(inner))
+        signature = signature_of(function)
+        self._codec = _codec_of(self.name, signature.return_annotation, inner)
         if self._request is not None:
             bind_call(self._key, function, None)
             self.claim = store.claim_for_request(self._request, db)
@@ -221,20 +214,6 @@ class KeyedCall:
     def _decode(self, response: StoredResponse) -> Any:
         unset = json.loads(dict(response.headers).get(_EXTRA, "null"))
         return self._codec.decode(EncodedArgument(json.loads(response.body), unset))
-
-
-def _inspect_function(function: Callable[..., Any]) -> _Inspected:
-    # The defaults of a local function can hold a request, and through it the function itself.
-    is_cacheable = inspect.isfunction(function) and "<locals>" not in function.__qualname__
-    if is_cacheable and function in _INSPECTED:
-        return _INSPECTED[function]
-    inner = inspect.unwrap(getattr(function, "func", function))
-    name = full_name(inner if hasattr(inner, "__qualname__") else type(inner))
-    signature = signature_of(function)
-    inspected = _Inspected(name, signature, _codec_of(name, signature.return_annotation, inner))
-    if is_cacheable:
-        _INSPECTED[function] = inspected
-    return inspected
 
 
 def _codec_of(name: str, annotation: Any, function: Callable[..., Any]) -> ArgumentCodec:
