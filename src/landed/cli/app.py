@@ -40,10 +40,7 @@ COMMANDS: Final = {
     },
     "Operate": {
         "incidents": ("incidents", "List, show and resolve incidents."),
-        "pause": (
-            "pauses",
-            "Pause a function, an Api, a source's handlers, an outbox or a projection.",
-        ),
+        "pause": ("pauses", "Pause a function, Api, source, outbox or projection."),
         "resume": ("pauses", "End a pause."),
         "cancel": ("cancel", "Cancel the waiting work of a function."),
         "explain": (

@@ -39,9 +39,9 @@ NameArgument = Annotated[
 def pause(
     db: OpenedDatabase, action: Action, kind: KindArgument, name: NameArgument
 ) -> CommandResult:
-    """Pause a function, an Api, a source's handlers, an outbox or a projection.
+    """Pause a function, Api, source, outbox or projection.
 
-    Within two seconds, no worker starts its work. Running attempts finish, and new work stays queued. Deadlines
+    Within two seconds, no worker starts its work, or a source's handlers. Running attempts finish, and new work stays queued. Deadlines
     still apply. `landed incidents list` shows the pause until you resume it.
 
     Example: landed pause function charge --app shop:landed --reason "wrong amounts"
