@@ -34,7 +34,9 @@ class BurstApp(App):
         @self.landed.job
         async def meet(db: AsyncSession, n: int) -> None:
             self.backends.add(await db.scalar(text("SELECT pg_backend_pid()")))
-            await barrier.wait()
+            returned_before = await barrier.wait()
+            # One at a time, so that the pool is full before the last ones end.
+            await until(lambda: self.engine.pool.checkedin() >= min(returned_before, 2))
 
         self.meet = meet
 
@@ -56,6 +58,33 @@ async def test_bursts_reuse_connections_and_leave_the_whole_pool_to_requests(app
                     await requests.enter_async_context(app.engine.connect())
             await app.run_burst(app_db, worker)
         assert app.engine.pool.checkedout() == 0
+
+
+async def test_the_pools_listeners_see_the_context_of_the_job_that_used_a_connection(app_db):
+    app = BurstApp(app_db.url)
+    tenants = []
+
+    @app.landed.around
+    def activate(attempt: Any) -> Any:
+        token = TENANT.set(attempt.key)
+        yield
+        TENANT.reset(token)
+
+    @event.listens_for(app.engine.sync_engine, "checkout")
+    def on_checkout(_connection: object, entry: Any, _proxy: object) -> None:
+        entry.info["tenant"] = TENANT.get()
+
+    @event.listens_for(app.engine.sync_engine, "reset")
+    def on_reset(connection: Any, entry: Any, _state: object) -> None:
+        connection.cursor().execute("RESET ROLE")
+        connection.commit()
+        if entry.info["tenant"] is not None:
+            tenants.append((entry.info["tenant"], TENANT.get()))
+
+    async with app.started(), app.working() as worker:
+        for _ in range(2):
+            await app.run_burst(app_db, worker)
+    assert [at_checkout == at_reset for at_checkout, at_reset in tenants] == [True] * 2 * BURST
 
 
 async def test_an_idle_worker_returns_its_spare_connections(app_db):

@@ -7,7 +7,7 @@ import contextvars
 import time
 from collections import deque
 from contextlib import suppress
-from typing import Final
+from typing import Final, NamedTuple
 
 from sqlalchemy import Connection, QueuePool
 from sqlalchemy.util import greenlet_spawn
@@ -17,7 +17,14 @@ from landed.db.deadlines import deadline_for
 
 _KEEP_S: Final = 2.0
 _CHECK_S: Final = 0.02
-"""The longest that a request waits for a spare connection, if it has exhausted the pool."""
+"""How often an empty pool is refilled, because a request may be waiting for a connection."""
+
+
+class _Spare(NamedTuple):
+    conn: Connection
+    kept_at_s: float
+    context: contextvars.Context
+    """That of its task, because the pool's listeners may read it, for example to reset a tenant."""
 
 
 class SpareConnections:
@@ -28,15 +35,15 @@ class SpareConnections:
     """
 
     def __init__(self) -> None:
-        self._spares: deque[tuple[Connection, float]] = deque()
-        """Each with the monotonic time at which it was kept, oldest first."""
+        self._spares: deque[_Spare] = deque()
+        """Oldest first."""
         self._returning: asyncio.Task[None] | None = None
 
     def keep(self, conn: Connection) -> bool:
         """Take over an idle connection if its pool is full. Otherwise return ``False``."""
         if not _is_pool_full(conn) or conn.closed or conn.invalidated or conn.in_transaction():
             return False
-        self._spares.append((conn, time.monotonic()))
+        self._spares.append(_Spare(conn, time.monotonic(), contextvars.copy_context()))
         if self._returning is None or self._returning.done():
             self._returning = asyncio.create_task(
                 self._keep_returning(), name="landed spares", context=contextvars.Context()
@@ -46,11 +53,11 @@ class SpareConnections:
     def refill_pool(self) -> None:
         """Return as many connections as fit, if the pool is empty. Call this in a greenlet."""
         # Any sooner, a request would find the pool full when it returns its own connection.
-        pool = self._spares[-1][0].engine.pool if self._spares else None
+        pool = self._spares[-1].conn.engine.pool if self._spares else None
         if not isinstance(pool, QueuePool) or pool.checkedin():
             return
-        while self._spares and not _is_pool_full(self._spares[-1][0]):
-            _return_to_pool(self._spares.pop()[0])
+        while self._spares and not _is_pool_full(self._spares[-1].conn):
+            _return_to_pool(self._spares.pop())
 
     async def close(self) -> None:
         """Return all connections."""
@@ -65,14 +72,14 @@ class SpareConnections:
 
     def _return_older_than(self, seconds: float) -> None:
         self.refill_pool()
-        while self._spares and time.monotonic() - self._spares[0][1] >= seconds:
-            _return_to_pool(self._spares.popleft()[0])
+        while self._spares and time.monotonic() - self._spares[0].kept_at_s >= seconds:
+            _return_to_pool(self._spares.popleft())
 
 
-def _return_to_pool(conn: Connection) -> None:
+def _return_to_pool(spare: _Spare) -> None:
     # Its task has ended, and an error must not fail another one.
-    with suppress(Exception), deadline_for(conn):
-        conn.close()
+    with suppress(Exception), deadline_for(spare.conn):
+        spare.context.run(spare.conn.close)
 
 
 def _is_pool_full(conn: Connection) -> bool:
