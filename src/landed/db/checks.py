@@ -1,6 +1,6 @@
 """Functions that run before a connection's statements and commits, for the duration of a block.
 
-Adding and removing a SQLAlchemy listener costs about as much as a statement. So the listeners are added once,
+Adding and removing a SQLAlchemy listener for each task is slow. So the listeners are added once,
 and do nothing outside a block. Landed's own engines have them. Of an application's engine, only the
 connections that need them do, because an engine's listeners slow all of its statements.
 """

@@ -263,7 +263,7 @@ class FailureRecorder:
             incidents.open_incident(db, _build_incident(task, incidents.HELD_BACK, failure))
 
     def record_never_ended(self, db: AppConnection, task: LoadedTask) -> None:
-        """Count it as a crash of a task that only the end of its process stops its thread.
+        """Count a crash of a task whose thread is still stuck when its worker stops.
 
         Its retries then end by the rule of ``keeps_crashing``.
         """
