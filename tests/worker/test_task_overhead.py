@@ -95,8 +95,7 @@ async def test_an_idle_worker_returns_its_spare_connections(app_db):
 
 
 async def test_a_follow_up_starts_without_a_poll_while_a_backlog_waits(app_db, monkeypatch):
-    for name in ("_QUICK_S", "_INSTANT_S"):  # a quick task would make room for a refill
-        monkeypatch.setattr(slots, name, 0)
+    monkeypatch.setattr(slots, "_QUICK_S", 0)  # a quick task would make room for a refill
     app = App(app_db.url)
     may_enqueue = asyncio.Event()
     may_end = asyncio.Event()

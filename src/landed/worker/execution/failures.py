@@ -347,10 +347,6 @@ class FailureRecorder:
         await self._store(task, lambda db: claims.requeue(db, task.claim, delay_us=delay_us))
         return "deferred"
 
-    async def requeue(self, task: LoadedTask) -> None:
-        """Put a task back in the queue without running it."""
-        await self._store(task, lambda db: claims.requeue(db, task.claim, delay_us=0))
-
     def _add_attempt(
         self, failure: TaskFailure, started_ms: float, trace: str | None = None
     ) -> TaskFailure:

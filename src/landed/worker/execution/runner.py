@@ -252,16 +252,12 @@ class TaskRunner(QueueRunner[Sequence[LoadedTask]]):
 
     async def run_task(self, task: LoadedTask) -> None:
         """Run one loaded task: wait for a slot, run its transaction, and record how the attempt ended."""
-        has_tenant = task.row.tenant is not None
-        async with self._slots.occupy(task.handler, has_tenant=has_tenant) as has_slot:
-            if not self._can_start(task, has_slot=has_slot):
+        async with self._slots.occupy(task.handler) as has_slot:
+            if not self._can_start(task, has_slot=has_slot) or self._has_waited_too_long(task):
                 await self.release([task.claim])
                 return
             if task.claim.expired_leases:
                 task = await self._count_lost_attempt(task)
-            if self._has_waited_too_long(task):
-                await self._failures.requeue(task)
-                return
             if not task.is_atomic:
                 await self._run_non_atomic(task)
                 return
@@ -397,6 +393,7 @@ class TaskRunner(QueueRunner[Sequence[LoadedTask]]):
 
     def _is_self_contained(self, claim: Claim) -> bool:
         """Return whether a task can be prepared from its claim, without another query."""
+        # The arguments of a `def` are decoded on a thread, because their validators may block.
         is_async = isinstance(self._handlers[claim.function].function, AsyncHandler)
         return is_async and (claim.row.kind == "job" or claim.subject is not None)
 

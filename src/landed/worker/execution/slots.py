@@ -22,22 +22,13 @@ _RESERVE_FROM: Final = 3
 _DEPTH: Final = 2
 """Tasks claimed per shared slot, so that a free slot does not wait for a claim."""
 _QUICK_DEPTH: Final = 4
-"""The same for quick tasks. A busy event loop finishes about one of them per slot during a claim."""
-_INSTANT_DEPTH: Final = 8
-"""The same for tasks that cost less than a claim."""
-_INSTANT_S: Final = 0.1
+"""The same for quick tasks, so that one claim serves many. With more, a worker hoards tasks that turn slow."""
 _QUICK_S: Final = 0.4
 """Tasks that take longer are not claimed far ahead, since another worker could start them sooner."""
 LONG_S: Final = 5.0
 """A task with ``atomic=False`` that has run for this long may well run for an hour."""
 RECHECK_S: Final = 5.0
 """How often a worker checks whether the work that its overdue threads hold back is still waiting."""
-
-
-def _choose_depth(task_s: float, *, has_tenant: bool) -> int:
-    if task_s < _INSTANT_S and not has_tenant:  # another tenant would wait for all of them
-        return _INSTANT_DEPTH
-    return _QUICK_DEPTH if task_s < _QUICK_S else _DEPTH
 
 
 @dataclass(eq=False)
@@ -168,8 +159,7 @@ class Slots:
                 total += room * function.batch
             else:
                 share = max(2, function.depth * self._concurrency // competitors)
-                refill_at = share * min(function.depth - 1, _QUICK_DEPTH) // function.depth
-                room = share - held_count if held_count <= refill_at else 0  # refill in batches
+                room = share - held_count if held_count <= share // 2 else 0  # refill in batches
             if self._is_held_back(function):
                 room = 1  # shows whether work is waiting, and is then put back
             if now_s < function.left_to_others_until_s and not self._can_start(function):
@@ -181,7 +171,7 @@ class Slots:
         return ClaimRequest(limit=total, limits=limits, batches=batches)
 
     @asynccontextmanager
-    async def occupy(self, handler: Handler, *, has_tenant: bool = False) -> AsyncIterator[bool]:
+    async def occupy(self, handler: Handler) -> AsyncIterator[bool]:
         """Wait until the concurrency limit allows a task to run, and count it as running within the block.
 
         Yield ``False`` if the task may not start.
@@ -199,7 +189,7 @@ class Slots:
             started_s = loop.time()
             yield has_slot
             if has_slot and function.concurrency is None and not self._is_serial:
-                function.depth = _choose_depth(loop.time() - started_s, has_tenant=has_tenant)
+                function.depth = _QUICK_DEPTH if loop.time() - started_s < _QUICK_S else _DEPTH
         finally:
             if not granted.cancelled():
                 self._add_running(function, -1)
