@@ -84,7 +84,32 @@ async def test_the_pools_listeners_see_the_context_of_the_job_that_used_a_connec
     async with app.started(), app.working() as worker:
         for _ in range(2):
             await app.run_burst(app_db, worker)
-    assert [at_checkout == at_reset for at_checkout, at_reset in tenants] == [True] * 2 * BURST
+    assert len(tenants) >= 2 * BURST
+    assert all(at_checkout == at_reset for at_checkout, at_reset in tenants)
+
+
+async def test_the_pool_resets_a_connection_as_soon_as_its_job_ends(app_db, monkeypatch):
+    monkeypatch.setattr(spare_connections, "_KEEP_S", NEVER_S)
+    app = BurstApp(app_db.url)
+    used = set()
+    engine = app.engine.sync_engine
+    event.listen(engine, "begin", lambda conn: used.add(conn.connection.dbapi_connection))
+    event.listen(engine, "reset", lambda connection, *_: used.discard(connection))
+    async with app.started(), app.working() as worker:
+        await app.run_burst(app_db, worker)
+        await until(lambda: not used)
+        assert app.engine.pool.checkedout() > 0
+
+
+async def test_the_spare_connections_of_a_disposed_pool_are_closed(app_db):
+    app = BurstApp(app_db.url)
+    opened = []
+    engine = app.engine.sync_engine
+    event.listen(engine, "begin", lambda conn: opened.append(conn.connection.driver_connection))
+    async with app.started(), app.working() as worker:
+        await app.run_burst(app_db, worker)
+        await app.engine.dispose()
+        await until(lambda: all(connection.is_closed() for connection in opened))
 
 
 async def test_an_idle_worker_returns_its_spare_connections(app_db):

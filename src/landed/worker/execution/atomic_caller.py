@@ -110,7 +110,14 @@ class AtomicCaller:
         probe_after_s = invocation.timeout_s - min(_PROBE_LEAD_S, invocation.timeout_s / 2)
         timer = asyncio.get_running_loop().call_later(probe_after_s, self._start_probe, invocation)
         try:
-            has_run = await self._run_with_write_lock(invocation)
+            async with self._database.write_lock:
+                if isinstance(invocation.handler.function, AsyncHandler):
+                    with invocation.around():
+                        has_run = await run_in_session(
+                            invocation, self._database, on_event=self._on_event, spares=self._spares
+                        )
+                else:
+                    has_run = await self._run_on_thread(invocation)
         except Exception as e:
             # The server disconnects an overdue function that is between two statements.
             is_overdue = invocation.has_started and time.monotonic() > invocation.due_s
@@ -122,16 +129,6 @@ class AtomicCaller:
             timer.cancel()
         self._on_event("crash_point", {"point": "after_handler_commit"})
         return has_run
-
-    async def _run_with_write_lock(self, invocation: Invocation) -> bool:
-        database = self._database
-        async with database.write_lock:
-            if not isinstance(invocation.handler.function, AsyncHandler):
-                return await self._run_on_thread(invocation)
-            with invocation.around():
-                return await run_in_session(
-                    invocation, database, on_event=self._on_event, spares=self._spares
-                )
 
     async def _run_on_thread(self, invocation: Invocation) -> bool:
         cancellation = _Cancellation()
@@ -171,7 +168,7 @@ class AtomicCaller:
                     call = invocation.call
                     tx = Tx(db, cause=call.cause, event=call.event, finish=finish)
                     invocation.tx = tx
-                    # A function with a session calls `finish` and commits before it returns here.
+                    # With a session, this is `SyncHandler.__call__`, which calls `finish` and commits.
                     _call_function(invocation, partial(invocation.handler.function, tx))
             except DBAPIError as e:
                 if not invocation.is_committing:
@@ -310,10 +307,8 @@ async def run_in_session(
         try:
             await session.close()
         finally:
-            if outer is not None and not (
-                outer.owns_connection and spares and spares.keep(outer.conn)
-            ):
-                await greenlet_spawn(outer.end)
+            if outer is not None:
+                await greenlet_spawn(_return_connection, outer, spares)
 
     with Deadline(handler.sessions.kw["bind"].sync_engine.engine) as deadline:
         try:
@@ -338,6 +333,14 @@ async def run_in_session(
             # Shielded from the worker's shutdown, so that the connection returns to the application's pool.
             await asyncio.shield(asyncio.ensure_future(close()))
     return must_call
+
+
+def _return_connection(outer: OuterTransaction, spares: SpareConnections | None) -> None:
+    try:
+        if spares is not None and outer.owns_connection:
+            spares.make_room_for(outer.conn)
+    finally:
+        outer.end()
 
 
 async def run_discarded(
@@ -591,7 +594,7 @@ class TaskTransaction(CallTransaction):
         return previous
 
     def _complete(self) -> None:
-        """Delete the tasks' rows unless a trigger does so at the commit, and close their incidents."""
+        """Delete the tasks' rows unless the trigger ``landed_end`` does so, and close their incidents."""
         is_finished = self._ends_at_commit or tasks.delete_finished(self._db.conn, self._task_ids())
         if is_finished and self._batch[0].row.last_error is not None:  # such a task runs alone
             incidents.close_subjects(self._db, self._task_ids())

@@ -9,29 +9,33 @@ from collections import deque
 from contextlib import suppress
 from typing import Final, NamedTuple
 
-from sqlalchemy import Connection, QueuePool
+from sqlalchemy import Connection, Pool, QueuePool
 from sqlalchemy.util import greenlet_spawn
 
 from landed.db.connection import is_postgres
+from landed.db.database import connect
 from landed.db.deadlines import deadline_for
 
 _KEEP_S: Final = 2.0
 _CHECK_S: Final = 0.02
 """How often an empty pool is refilled, because a request may be waiting for a connection."""
+_RECHECK_S: Final = 0.001
+"""The same after a refill, because more requests may be waiting than the pool holds."""
 
 
 class _Spare(NamedTuple):
     conn: Connection
+    pool: Pool
     kept_at_s: float
     context: contextvars.Context
-    """That of its task, because the pool's listeners may read it, for example to reset a tenant."""
+    """That of its checkout, because the pool's listeners may read it, for example to reset a tenant."""
 
 
 class SpareConnections:
-    """Idle connections that the application's pool would close, because it already has ``pool_size``.
+    """Idle connections beyond the ``pool_size`` of the application's pool, which would close them.
 
-    Each goes back when the pool is empty, or after ``_KEEP_S``. A task never takes one directly, so the
-    pool still resets and checks a connection between any two uses.
+    Each goes back when the pool is empty, or after ``_KEEP_S``. A task takes its connection from the pool
+    and returns it there, so the pool's listeners and its reset run when the application expects them.
     """
 
     def __init__(self) -> None:
@@ -39,16 +43,20 @@ class SpareConnections:
         """Oldest first."""
         self._returning: asyncio.Task[None] | None = None
 
-    def keep(self, conn: Connection) -> bool:
-        """Take over an idle connection if its pool is full. Otherwise return ``False``."""
-        if not _is_pool_full(conn) or conn.closed or conn.invalidated or conn.in_transaction():
-            return False
-        self._spares.append(_Spare(conn, time.monotonic(), contextvars.copy_context()))
-        if self._returning is None or self._returning.done():
+    def make_room_for(self, conn: Connection) -> None:
+        """Take an idle connection out of a full pool, before ``conn`` returns to it. Call this in a greenlet."""
+        if conn.closed or conn.invalidated or conn.in_transaction():
+            return
+        engine = conn.engine
+        with suppress(Exception):  # the task has committed
+            while _is_pool_full(conn):  # another task may fill it during a ping
+                pool = engine.pool
+                spare = _Spare(connect(engine), pool, time.monotonic(), contextvars.copy_context())
+                self._spares.append(spare)
+        if self._spares and (self._returning is None or self._returning.done()):
             self._returning = asyncio.create_task(
                 self._keep_returning(), name="landed spares", context=contextvars.Context()
             )
-        return True
 
     def refill_pool(self) -> None:
         """Return as many connections as fit, if the pool is empty. Call this in a greenlet."""
@@ -66,9 +74,9 @@ class SpareConnections:
             await self._returning
 
     async def _keep_returning(self) -> None:
-        while self._spares:
-            await asyncio.sleep(_CHECK_S)
+        while count := len(self._spares):
             await greenlet_spawn(self._return_older_than, _KEEP_S)
+            await asyncio.sleep(_RECHECK_S if len(self._spares) < count else _CHECK_S)
 
     def _return_older_than(self, seconds: float) -> None:
         self.refill_pool()
@@ -79,6 +87,8 @@ class SpareConnections:
 def _return_to_pool(spare: _Spare) -> None:
     # Its task has ended, and an error must not fail another one.
     with suppress(Exception), deadline_for(spare.conn):
+        if spare.pool is not spare.conn.engine.pool:  # `dispose` has replaced it
+            spare.conn.detach()
         spare.context.run(spare.conn.close)
 
 
