@@ -1,8 +1,8 @@
 """A child of ``landed worker --processes``, and its channel to the parent in supervisor.py.
 
-A child reports ``imported``, ``started``, ``stuck`` and ``stopping``. The parent sends ``stop`` for its
-first signal or a retirement, and ``cancel`` for its second signal. It requests a probe or the metrics
-with ``get``, and receives a ``reply``.
+A child reports ``imported``, ``started``, ``stuck``, ``draining`` and ``stopping``. The parent sends
+``retire`` to a stuck child, ``stop`` for its first signal, and ``cancel`` for its second. It requests a probe
+or the metrics with ``get``, and receives a ``reply``.
 """
 
 from __future__ import annotations
@@ -75,11 +75,15 @@ class Parent:
         self._pages: Mapping[str, AdminPage] = {}
         self._responses: dict[str, asyncio.Task[None]] = {}
 
-    def listen(self, *, stop: Callable[[], None], cancel: Callable[[], None]) -> None:
+    def listen(
+        self, *, retire: Callable[[], None], stop: Callable[[], None], cancel: Callable[[], None]
+    ) -> None:
         """Handle the parent's messages on the running event loop."""
 
         def on_message(message: list[Any]) -> None:
             match message:
+                case ["retire"]:
+                    retire()
                 case ["stop"]:
                     stop()
                 case ["cancel"]:
@@ -95,6 +99,8 @@ class Parent:
         """Report those of the worker's events on which the parent acts."""
         if name == "worker.stuck":
             self.channel.send("stuck", fields["function"])
+        elif name == "worker.draining":
+            self.channel.send("draining", fields["seconds"])
         elif name == "worker.stopping":
             self.channel.send("stopping", fields["grace_s"])
 

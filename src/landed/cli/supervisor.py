@@ -55,6 +55,8 @@ class _Child:
         self.stuck_function: str | None = None
         self._grace_s = 0.0
         self._stopped_s = math.inf
+        self._drained_s = math.inf
+        """The latest monotonic time at which a retiring child stops by itself."""
         self._cancelled_s = math.inf
         self._replies: dict[str, asyncio.Future[Reply | None]] = {}
         self._channel = Channel(own)
@@ -70,6 +72,9 @@ class _Child:
                 self._grace_s = grace_s
             case ["stuck", function]:
                 self.stuck_function = function
+            case ["draining", seconds]:
+                self.has_stopped_claiming = True
+                self._drained_s = time.monotonic() + seconds
             case ["stopping", grace_s]:
                 self.has_stopped_claiming = True
                 self._grace_s = grace_s
@@ -81,10 +86,14 @@ class _Child:
 
     @property
     def is_stopping(self) -> bool:
-        return self._stopped_s < math.inf
+        return min(self._stopped_s, self._drained_s) < math.inf
+
+    def retire(self) -> None:
+        self._drained_s = time.monotonic()
+        self._channel.send("retire")
 
     def stop(self) -> None:
-        if self.is_stopping:
+        if self._stopped_s < math.inf:
             return
         self._stopped_s = time.monotonic()
         self._channel.send("stop")
@@ -96,7 +105,8 @@ class _Child:
         self._channel.send("cancel")
 
     def kill_if_overdue(self) -> None:
-        if time.monotonic() > min(self._stopped_s + self._grace_s, self._cancelled_s) + _EXIT_S:
+        stopped_s = min(self._stopped_s, self._drained_s)
+        if time.monotonic() > min(stopped_s + self._grace_s, self._cancelled_s) + _EXIT_S:
             self.process.kill()
 
     def request(self, path: str) -> asyncio.Future[Reply | None]:
@@ -153,7 +163,7 @@ class Supervisor:
         if stuck is not None and not any(child.is_stopping for child in self._children):
             fields = {"pid": stuck.process.pid, "function": stuck.stuck_function}
             self._on_event("process.retiring", fields)
-            stuck.stop()
+            stuck.retire()
 
     def _start_missing_child(self) -> None:
         # The first child starts alone, so that it migrates alone, and an error is printed once.

@@ -342,12 +342,17 @@ class _Shutdown:
         else:
             # Only the parent counts signals, because Ctrl-C and systemd signal every process.
             on_stop_signal(lambda _: self._stop())
-            parent.listen(stop=self._stop, cancel=self._cancel)
+            parent.listen(retire=self._retire, stop=self._stop, cancel=self._cancel)
 
     def attach(self, worker: Worker) -> None:
         self._worker = worker
         if self._is_stopping:
             worker.stop()
+
+    def _retire(self) -> None:
+        assert self._worker is not None, "only a running worker reports that it is stuck"
+        self._draining = asyncio.create_task(self._worker.drain())
+        self._draining.add_done_callback(lambda _: self._stop())
 
     def _stop(self) -> None:
         if self._is_stopping:

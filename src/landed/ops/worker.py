@@ -224,6 +224,20 @@ class Worker:
         self._on_event("worker.stopping", {"grace_s": self.longest_grace_s})
         self._worker_run.stop()
 
+    async def drain(self) -> None:
+        """Start no more tasks, and wait for the running atomic ones, which a stop would soon roll back.
+
+        :meta private:
+        """
+        for loop in self.loops:
+            if isinstance(loop, QueueRunner):
+                loop.stop_claiming()
+        runners = [loop for loop in self.loops if isinstance(loop, TaskRunner)]
+        seconds = max((runner.longest_running_timeout_s() for runner in runners), default=0)
+        self._on_event("worker.draining", {"seconds": seconds})
+        while any(runner.longest_running_timeout_s() for runner in runners):  # noqa: ASYNC110
+            await asyncio.sleep(self.poll_s)
+
     async def run(self) -> None:
         """Run the application's background work until ``stop`` is called."""
         with suppress_spans():

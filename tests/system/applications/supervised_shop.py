@@ -56,7 +56,8 @@ def signal_forks(db: Session) -> None:
 def create(url: str):
     landed = Landed("shop", sessionmaker(create_engine(url)))
     register = landed.job(timeout=600)
-    return landed, {job.__name__: register(job) for job in (hold, hold_gil, spin, signal_forks)}
+    jobs = {job.__name__: register(job) for job in (hold, hold_gil, signal_forks)}
+    return landed, {**jobs, "spin": landed.job(timeout=2, retries=0)(spin)}
 
 
 def from_environment() -> Landed:

@@ -219,7 +219,7 @@ def test_one_stalled_child_fails_liveness_and_is_logged_and_metrics_are_still_se
 
 
 def test_stuck_children_retire_one_at_a_time_and_are_replaced_while_they_drain(service):
-    children = service.serve(*WORKER, "--processes", "2")
+    children = service.serve(*WORKER, "--processes", "2", "--grace", "0")
     service.enqueue("hold")
     busy = service.wait_for_step("began")
     [idle] = set(children) - {busy}
@@ -235,6 +235,17 @@ def test_stuck_children_retire_one_at_a_time_and_are_replaced_while_they_drain(s
     service.wait_for_status("/readyz", 200)
     assert service.list_pids("process.exited") == [busy, idle]
     assert len(service.list_events("process.started")) == 4
+
+
+def test_a_signal_limits_the_wait_of_a_retiring_child_to_the_grace_period(service):
+    [child] = service.serve(*WORKER, "--processes", "1", "--grace", "0")
+    service.enqueue("hold")
+    service.wait_for_step("began")
+    os.kill(child, signal.SIGUSR1)
+    service.wait_for_events("worker.started", 2)
+    service.parent.terminate()
+    assert service.parent.wait(WITHIN_S) == 0
+    assert len(service.list_events("worker.cut_off")) == 1
 
 
 def test_a_retiring_child_exits_although_a_thread_spins(service):

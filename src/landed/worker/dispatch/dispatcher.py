@@ -141,6 +141,7 @@ class QueueRunner(ABC, Generic[T]):
         self._has_missed_claim = False
         """Whether the dispatcher was woken, perhaps for a new task, while this runner was loading."""
         self._is_isolated = False
+        self._is_draining = False
         self._has_more = False
         self._backlog: set[str] | None = set()
         """The functions that may have more due tasks than the last claim took. ``None`` means any."""
@@ -310,6 +311,11 @@ class QueueRunner(ABC, Generic[T]):
             renew_leases = partial(renew, claims=list(self._leases), lease_us=lease_us)
             await self.database.transact(renew_leases, is_atomic=False)
 
+    def stop_claiming(self) -> None:
+        """Take no more tasks, and let the running ones continue."""
+        self._is_draining = True
+        self.set_stopping(is_stopping=True)
+
     def on_capacity(self) -> None:
         """Claim again if tasks are waiting. Call this when capacity is free although no task has finished."""
         if self._worker_run is not None and self._can_refill():
@@ -421,7 +427,7 @@ class QueueRunner(ABC, Generic[T]):
         await self._run_all(items, self.takeover_wait_s)
 
     def _build_request(self) -> ClaimRequest | None:
-        if self._is_loading or (self._is_isolated and self.held):
+        if self._is_loading or self._is_draining or (self._is_isolated and self.held):
             return None
         request = self.capacity()
         if request is not None and self.limits.by_scope:

@@ -728,6 +728,10 @@ class TaskRunner(QueueRunner[Sequence[LoadedTask]]):
             return grace.for_non_atomic(0)
         return grace.for_non_atomic(max(self._timeout_of(task.handler), grace.short_s))
 
+    def longest_running_timeout_s(self) -> float:
+        """Return the longest timeout of the atomic functions that are running, or 0 if none is."""
+        return max((invocation.timeout_s for invocation in self._invocations), default=0)
+
     def longest_grace(self, grace: Grace) -> float:
         """Return the most that a shutdown waits for any function."""
         return max(grace.short_s, grace.for_non_atomic(self._non_atomic_timeout_s))
