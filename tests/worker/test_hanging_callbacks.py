@@ -92,27 +92,8 @@ async def test_a_hanging_effect_or_lookup_is_contained(app_db, hang, caplog, pla
 
     async with app:
         app.enqueue(pay)
-        await assert_contained(app, hang, caplog, lambda: results == [True])
-
-
-@pytest.mark.parametrize("hang", [100], indirect=True)
-async def test_an_effect_with_eight_overdue_threads_is_not_sent_and_not_unknown(app_db, hang):
-    app = SampleApp(app_db)
-
-    @app.landed.effect(app.api, key=None, timeout=2, retries=0, on_unknown="incident")
-    def pay(api):
-        hang()
-
-    async with app:
-        while hang.calls < 8:
-            for _ in range(8 - hang.calls):
-                app.enqueue(pay)
-            await app.work()
-        app.enqueue(pay)
-        await app.work()
-        assert hang.calls == 8
-        kinds = [one["kind"] for one in app_db.incidents() if AT_LIMIT in str(one)]
-        assert kinds == ["not_executed"]
+        is_held = app_db.incidents if place == "effect" else None
+        await assert_contained(app, hang, caplog, lambda: results == [True], is_held)
 
 
 async def test_a_hanging_incident_hook_is_contained(app_db, hang, caplog, monkeypatch):

@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 import asyncio
+from contextlib import contextmanager
+from contextvars import ContextVar
 
 import pytest
 
+from landed import Tenants
 from tests.worker.virtual_time import Fleet
 
 HELD_BACK = "held back by calls that do not end"
@@ -37,8 +40,10 @@ def test_a_task_that_hangs_once_succeeds_in_the_same_worker(simulate):
 def test_a_task_with_two_overdue_threads_waits_until_one_ends(simulate, end):
     async def story(fleet: Fleet) -> None:
         await fleet.start()
-        await fleet.begin("limited", 1, seconds=30)
+        await fleet.begin("limited", 1, seconds=40)
         await asyncio.sleep(20)
+        assert fleet.count_incidents() == 0
+        await asyncio.sleep(12)
         await fleet.begin("limited", 2, seconds=0)
         assert fleet.steps[1] == ["start", "start"]
         assert (await fleet.status("limited", 1)).failures == 2
@@ -58,9 +63,9 @@ def test_a_task_with_two_overdue_threads_waits_until_one_ends(simulate, end):
 def test_a_function_has_at_most_eight_overdue_threads_and_others_continue(simulate, kind):
     async def story(fleet: Fleet) -> None:
         for key in range(20):
-            fleet.enqueue(kind, key, seconds=50)
+            fleet.enqueue(kind, key, seconds=60)
         await fleet.start()
-        await asyncio.sleep(42)
+        await asyncio.sleep(52)
         assert count_starts(fleet) == 8
         assert HELD_BACK in await read_summaries(fleet)
         fleet.enqueue("atomic", 20, seconds=0)
@@ -72,6 +77,67 @@ def test_a_function_has_at_most_eight_overdue_threads_and_others_continue(simula
         assert await fleet.incidents() == []
 
     simulate(story, timeout=2)
+
+
+@pytest.mark.slow
+def test_a_hang_of_three_minutes_opens_no_incident_with_the_default_timeout(simulate):
+    async def story(fleet: Fleet) -> None:
+        await fleet.start()
+        await fleet.begin("atomic", 1, seconds=180)
+        await asyncio.sleep(170)
+        assert count_starts(fleet) == 2
+        fleet.recovered.add(1)
+        await asyncio.sleep(20)
+        assert (await fleet.status("atomic", 1)).state == "done"
+        assert fleet.count_incidents() == 0
+
+    simulate(story)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("kind", ["limited", "retried effect"])
+def test_a_tenant_whose_calls_hang_leaves_threads_to_the_others(simulate, kind):
+    tenant = ContextVar("tenant", default="healthy")
+
+    @contextmanager
+    def activate(name: str):
+        token = tenant.set(name)
+        yield
+        tenant.reset(token)
+
+    async def story(fleet: Fleet) -> None:
+        with activate("hanging"):
+            for key in range(4):
+                fleet.enqueue(kind, key, seconds=FOREVER_S)
+        await fleet.start()
+        await asyncio.sleep(45)
+        assert await fleet.incidents()
+        await fleet.begin(kind, 4, seconds=0)
+
+    simulate(story, timeout=2, tenants=Tenants(current=tenant.get, activate=activate))
+
+
+@pytest.mark.slow
+def test_held_back_effects_open_an_incident_and_are_sent_after_a_restart(simulate):
+    async def story(fleet: Fleet) -> None:
+        for key in range(8):
+            fleet.enqueue("retried effect", key, seconds=FOREVER_S)
+        process = await fleet.start()
+        await asyncio.sleep(5)
+        for key in range(8, 12):
+            fleet.enqueue("retried effect", key, seconds=0)
+        await asyncio.sleep(40)
+        assert count_starts(fleet) == 8
+        assert HELD_BACK in await read_summaries(fleet)
+        await process.stop()
+        await process.exit()
+        fleet.recovered.update(range(8))
+        await fleet.start()
+        await asyncio.sleep(30)
+        assert [fleet.steps[key][-1] for key in range(12)] == ["end"] * 12
+        assert await fleet.incidents() == []
+
+    simulate(story)
 
 
 def test_work_that_another_worker_runs_opens_no_incident(simulate):

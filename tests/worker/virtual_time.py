@@ -31,9 +31,9 @@ class Process:
         self.host = fleet.machine.add_host()
         self.engine = create_engine(fleet.url)
         self.sessions = sessionmaker(self.engine)
-        self.landed = landed = Landed("shop", self.sessions)
-        self._running = AsyncExitStack()
         options = {"key": "{key}", **fleet.options}
+        self.landed = landed = Landed("shop", self.sessions, tenants=options.pop("tenants", None))
+        self._running = AsyncExitStack()
 
         def work(key: int, seconds: float) -> None:
             fleet.record(key, "start")
@@ -76,6 +76,9 @@ class Process:
             "limited": landed.job(name="limited", **options)(write),
             "effect": landed.effect(api, key="{key}")(call),
             "def effect": landed.effect(key="{key}", on_unknown="incident")(call_own_client),
+            "retried effect": landed.effect(
+                name="retried", on_unknown="retry", key="{key}", timeout=2
+            )(call_own_client),
         }
 
     async def call(self, work: Any) -> Any:
@@ -167,7 +170,7 @@ class Fleet:
 def simulate(
     request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch
 ) -> Callable[..., None]:
-    """A function that runs a story. Its keywords are options of all jobs except ``atomic``."""
+    """A function that runs a story. Its keywords are ``tenants``, and options of all jobs except ``atomic``."""
     # The thread that earlier tests have started would compare virtual deadlines with the real clock.
     monkeypatch.setattr(deadlines, "_WATCHDOG", deadlines._Watchdog())
     cluster = request.getfixturevalue("postgres_cluster") if request.param == "postgres" else None

@@ -733,6 +733,16 @@ class Effect(TaskDefinition[Result], Generic[P]):
         """
         return self._lookup is not None
 
+    def held_back_for_s(self, effect: EffectView | None = None) -> float | None:
+        """Return for how long overdue threads have held back one call, or all. ``None`` means they do not.
+
+        :meta private:
+        """
+        subject, tenant = (None, None) if effect is None else (effect.effect_id, effect.tenant)
+        seconds = self._threads.limited_for_s(self.function.name, subject, tenant)
+        # A request through `api` times out just after its function. The next attempt waits for that.
+        return None if seconds is None or seconds < 1 else seconds
+
     def adjust(self, contract: Contract, *, has_deadline: bool = False) -> Contract:
         """Return a copy of an API contract, updated with this effect's current settings.
 

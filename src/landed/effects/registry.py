@@ -24,6 +24,10 @@ class EffectDefinition(Protocol):
     api: Api | None
     done_handlers: dict[str, Callable[..., object]]
 
+    def held_back_for_s(self) -> float | None:
+        """Return for how long overdue threads have held back all calls, or ``None`` if they do not."""
+        ...
+
     def adjust(self, contract: Contract, *, has_deadline: bool = False) -> Contract:
         """Return a stored contract, updated with the effect's current settings."""
         ...

@@ -98,6 +98,7 @@ async def invoke(
             function.name,
             effect.effect_id,
             call_as_tenant,
+            tenant=tenant,
             wait_s=timeout_s * _WAIT_SHARE,
             on_late=on_late,
         )

@@ -7,6 +7,7 @@ stores the outcome. A claim only assigns the work. The effect's own row prevents
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from typing import Any, Final, TypeGuard, TypeVar
@@ -44,6 +45,7 @@ from landed.effects.store.records import (
 from landed.worker.dispatch.context import WorkerContext
 from landed.worker.dispatch.dispatcher import QueueRunner
 from landed.worker.dispatch.loops import Grace
+from landed.worker.dispatch.overdue import RECHECK_S, needs_incident, recheck_delay_s
 from landed.worker.dispatch.shared_limits import Permit, RateLimit
 from landed.worker.store import claims, incidents
 from landed.worker.store.incidents import wait_for_key
@@ -82,6 +84,8 @@ class AttemptToSend(Struct, frozen=True, gc=False):
     mismatch: str | None = None
     """The reason why this release cannot execute the effect."""
     is_host_blocked: bool = False
+    held_back_s: float | None = None
+    """For how long overdue threads have kept its function from being called."""
     permit: Permit | None = None
 
 
@@ -176,6 +180,26 @@ class ApiLoop(QueueRunner[W]):
     def _find_call(self, item: W) -> BegunAttempt | None:
         return self._runner.running_calls.get(self.claims_of(item)[0].task_id)
 
+    def _report_held_back(
+        self, db: AppConnection, effect: EffectView, contract: Contract, held_back_s: float
+    ) -> None:
+        """Open an incident if overdue threads keep holding back an effect, and no other worker sends it."""
+        due_us = max(effect.created_at, effect.not_before or 0, effect.last_started_at or 0)
+        waited_s = (db.now_us() - due_us) / 1_000_000
+        if not needs_incident(min(held_back_s, waited_s), to_seconds(contract.timeout)):
+            return
+        self._on_event("worker.stuck", {"function": effect.function, "seconds": round(held_back_s)})
+        if incidents.is_open(
+            db.conn, kind=restores.UNKNOWN_OUTCOME, subject_id=str(effect.effect_id)
+        ):
+            return
+        note = f"Earlier calls are still running after their timeout in the worker {self.owner}"
+        kind = incidents.OVERDUE  # 0.1.0 cannot show an effect's incident of a newer kind
+        cause = incidents.cause_digest(kind, effect.api, effect.function, effect.state.value)
+        state_changes.open_incident(
+            db, effect, kind, note, severity="warning", cause=cause, is_only=False
+        )
+
     def _is_awaiting_restore(self) -> bool:
         """Return whether a detected restore waits for an operator."""
         return lineage.last_sighting(self.database.context).is_paused
@@ -201,6 +225,8 @@ class Executor(ApiLoop[AttemptToSend]):
         self._is_round_robin = bool(declared_api.rate_limit or declared_api.concurrency)
         self._turns_by_start: dict[str, int] = {}
         """The place of each function in the order of their last starts, from 1."""
+        self._recheck_at_s: dict[str, float] = {}
+        """When to claim another effect of each function that overdue threads have held back."""
         hosts.on_moved = self.on_capacity
 
     def capacity(self) -> claims.ClaimRequest:
@@ -220,7 +246,14 @@ class Executor(ApiLoop[AttemptToSend]):
         priorities: Mapping[str, int] = self._turns_by_start
         if limiter.is_open:  # the probe goes to the function that has failed least
             priorities = limiter.failures_by_type
-        return claims.ClaimRequest(limit=limit, default_limit=limit, held=priorities)
+        held_back = {
+            name: int(time.monotonic() >= at_s)  # one effect shows whether work is waiting
+            for name, at_s in self._recheck_at_s.items()
+            if self._definitions[name].held_back_for_s() is not None
+        }
+        return claims.ClaimRequest(
+            limit=limit, limits=held_back, default_limit=limit, held=priorities
+        )
 
     def paused_for_s(self) -> float | None:
         """Return the seconds until the API may be called again, or ``None`` if it may be now.
@@ -309,6 +342,8 @@ class Executor(ApiLoop[AttemptToSend]):
                 lambda db: self._postpone(db, item.claim, effect)
             )
             return
+        if item.held_back_s is not None:
+            self._recheck_at_s[item.definition.name] = time.monotonic() + RECHECK_S
         if item.begun is None:
             await worker_context.database.transact(lambda db: self._reschedule(db, item, effect))
             return
@@ -338,7 +373,7 @@ class Executor(ApiLoop[AttemptToSend]):
         for item in _drop_superseded(list(items.values())):
             if item.effect is None or item.contract is None or item.definition is None:
                 continue
-            if item.mismatch is not None or item.is_host_blocked:
+            if item.mismatch is not None or item.is_host_blocked or item.held_back_s is not None:
                 continue
             if item.claim.task_id in slotless_ids:
                 continue
@@ -352,8 +387,8 @@ class Executor(ApiLoop[AttemptToSend]):
         for item, attempt in zip(ready_items, begun, strict=True):
             if isinstance(attempt, BegunAttempt):
                 items[item.claim.task_id] = replace(item, begun=attempt)
-        # Close incidents about a missing encryption key, the only kind that precedes a first
-        # attempt.
+        # Close incidents about a missing encryption key or overdue threads, which can precede a
+        # first attempt.
         postponed_ids = [
             item.effect.effect_id
             for item in ready_items
@@ -391,6 +426,7 @@ class Executor(ApiLoop[AttemptToSend]):
             started_ms,
             mismatch=mismatch_of(effect, definition),
             is_host_blocked=self._hosts.is_host_blocked(effect.effect_id),
+            held_back_s=None if definition is None else definition.held_back_for_s(effect),
         )
 
     def _postpone(self, db: AppConnection, claim: claims.Claim, loaded_effect: EffectView) -> None:
@@ -450,6 +486,10 @@ class Executor(ApiLoop[AttemptToSend]):
             claims.requeue(db, claim, delay_us=effect.not_before - now_us)
         elif isinstance(effect.payload, UnreadablePayload):
             wait_for_key(db, claim, effect.payload.why)
+        elif item.held_back_s is not None:
+            self._report_held_back(db, effect, contract, item.held_back_s)
+            delay_s = recheck_delay_s(item.held_back_s, effect.tenant)
+            claims.requeue(db, claim, delay_us=int(delay_s * 1_000_000))
         elif item.mismatch is not None or item.is_host_blocked:
             if item.mismatch is not None:
                 cause = incidents.cause_digest(MISMATCH, effect.api, effect.function)

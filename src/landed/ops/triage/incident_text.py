@@ -350,7 +350,7 @@ KINDS: Final[Mapping[str, IncidentText]] = {
         "thread. The worker starts no more of this work until one of them ends, or until you restart it. "
         "Look for an endless loop, or a network call without a timeout. This incident closes when the "
         "work succeeds.",
-        (_ACKNOWLEDGE, _DISCARD),
+        (_ACKNOWLEDGE,),  # no discard, because the work that waits may not be the work that hangs
     ),
     NEVER_FINISHES: IncidentText(
         "is cut off by every shutdown",
@@ -889,7 +889,7 @@ def _effect_kind(stored: str, effect: EffectView, *, is_retrying: bool) -> str:
         return "unknown_outcome"
     if stored == "unknown_outcome" and effect.state is not EffectState.SENDING and not is_retrying:
         return "absent"
-    return stored
+    return HELD_BACK if stored == OVERDUE else stored
 
 
 def _describe_next(effect: EffectView, now_us: int) -> str:

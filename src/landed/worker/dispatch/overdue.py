@@ -3,20 +3,38 @@
 from __future__ import annotations
 
 import asyncio
+import time
 from collections.abc import Callable, Hashable
 from concurrent.futures import Future
 from typing import Any, Final, NamedTuple, TypeVar
 
 from landed._internal.process import on_thread
 from landed.worker.dispatch.loops import Notify, notify_nobody
+from landed.worker.store.incidents import OUTAGE_S
 
 R = TypeVar("R")
 _Result = asyncio.Future[Any] | Future[Any]
 
 PER_SUBJECT_MAX: Final = 2
 """More than one, so that the retry after a socket that hangs forever needs no other worker."""
+PER_TENANT_MAX: Final = 4
+"""Of one function, so that a tenant whose calls hang leaves threads to the others."""
 PER_FUNCTION_MAX: Final = 8
+RECHECK_S: Final = 5.0
+"""How often a worker checks whether the work that its overdue threads hold back is still waiting."""
+_RECHECK_MAX_S: Final = 60.0
+_PATIENCE_TIMEOUTS: Final = 8
 _POLL_S: Final = 0.05
+
+
+def needs_incident(limited_s: float, timeout_s: float) -> bool:
+    """Return whether a limit has lasted too long for an outage that ends by itself."""
+    return limited_s >= min(OUTAGE_S, _PATIENCE_TIMEOUTS * timeout_s)
+
+
+def recheck_delay_s(limited_s: float, tenant: str | None) -> float:
+    """Return the delay of a held-back task. A tenant's grows, because its whole backlog is held back."""
+    return RECHECK_S if tenant is None else min(max(RECHECK_S, limited_s / 4), _RECHECK_MAX_S)
 
 
 class ThreadLimitError(Exception):
@@ -26,6 +44,8 @@ class ThreadLimitError(Exception):
 class _Thread(NamedTuple):
     function: str
     subject: Hashable
+    tenant: str | None
+    since_s: float
 
 
 class OverdueThreads:
@@ -37,10 +57,13 @@ class OverdueThreads:
     def __init__(self, on_end: Notify = notify_nobody) -> None:
         self._on_end = on_end
         self._threads: dict[_Result, _Thread] = {}
+        """Oldest first."""
 
-    def add(self, function: str, subject: Hashable, result: _Result) -> None:
+    def add(
+        self, function: str, subject: Hashable, result: _Result, tenant: str | None = None
+    ) -> None:
         """Count a thread until its ``result`` is done. ``subject`` is, for example, a task's id."""
-        self._threads[result] = _Thread(function, subject)
+        self._threads[result] = _Thread(function, subject, tenant, time.monotonic())
         result.add_done_callback(self._remove)
 
     def count(self, function: str) -> int:
@@ -49,18 +72,27 @@ class OverdueThreads:
             return 0
         return sum(thread.function == function for thread in self._threads.copy().values())
 
-    def is_at_limit(self, function: str, subject: Hashable) -> bool:
-        """Return whether no further thread may start for a subject of a function."""
-        subjects = [
-            thread.subject
-            for thread in self._threads.copy().values()
-            if thread.function == function
-        ]
-        return len(subjects) >= PER_FUNCTION_MAX or subjects.count(subject) >= PER_SUBJECT_MAX
+    def limited_for_s(
+        self, function: str, subject: Hashable, tenant: str | None = None
+    ) -> float | None:
+        """Return for how many seconds a subject of a function has been at a limit, or ``None`` if it is not."""
+        if not self._threads:
+            return None
+        threads = [one for one in self._threads.copy().values() if one.function == function]
+        groups = (
+            (threads, PER_FUNCTION_MAX),
+            (
+                [one for one in threads if tenant is not None and one.tenant == tenant],
+                PER_TENANT_MAX,
+            ),
+            ([one for one in threads if one.subject == subject], PER_SUBJECT_MAX),
+        )
+        reached_s = [group[limit - 1].since_s for group, limit in groups if len(group) >= limit]
+        return time.monotonic() - min(reached_s) if reached_s else None
 
-    def check_limit(self, function: str, subject: Hashable) -> None:
+    def check_limit(self, function: str, subject: Hashable, tenant: str | None = None) -> None:
         """Raise ``ThreadLimitError`` if no further thread may start for a subject of a function."""
-        if self.is_at_limit(function, subject):
+        if self.limited_for_s(function, subject, tenant) is not None:
             raise ThreadLimitError(
                 f"{function} was not called, because {self.count(function)} earlier calls are still "
                 "running after their timeout. Fix what hangs or loops, and restart the worker."
@@ -72,6 +104,7 @@ class OverdueThreads:
         subject: Hashable,
         work: Callable[[], R],
         *,
+        tenant: str | None = None,
         wait_s: float = 0,
         on_late: Callable[[Any], None] | None = None,
     ) -> R:
@@ -82,9 +115,9 @@ class OverdueThreads:
         """
         clock = asyncio.get_running_loop().time
         until_s = clock() + wait_s
-        while self.is_at_limit(function, subject) and clock() < until_s:  # noqa: ASYNC110
+        while self.limited_for_s(function, subject, tenant) is not None and clock() < until_s:  # noqa: ASYNC110
             await asyncio.sleep(_POLL_S)
-        self.check_limit(function, subject)
+        self.check_limit(function, subject, tenant)
         ended: Future[None] = Future()  # the thread may outlive this event loop
 
         def run() -> R:
@@ -96,7 +129,7 @@ class OverdueThreads:
         try:
             return await on_thread(run, name=f"landed {function}", on_late=on_late)
         except asyncio.CancelledError:
-            self.add(function, subject, ended)
+            self.add(function, subject, ended, tenant)
             raise
 
     def _remove(self, result: _Result) -> None:

@@ -236,13 +236,14 @@ class FailureRecorder:
         db: AppConnection,
         task: LoadedTask,
         *,
+        is_lasting: bool,
         delay_s: float = 0,
         previous_id: UUID | None = None,
     ) -> None:
         """Put back a task that overdue threads keep from starting, without counting an attempt.
 
-        Only a repeat opens an incident, because another worker may run the task. It is also a repeat if
-        the task ``previous_id``, which was held back before, has not run since.
+        Only a repeat at a lasting limit opens an incident, because another worker may run the task. It is
+        also a repeat if the task ``previous_id``, which was held back before, has not run since.
         """
         task_id = task.row.task_id
         if not claims.lock_held(db.conn, [task.claim]):
@@ -257,7 +258,7 @@ class FailureRecorder:
         claims.release(db.conn, [task.claim])
         # Replacing that incident would restart the time after which retries end.
         is_reported = incidents.is_open(db.conn, kind=STILL_FAILING, subject_id=str(task_id))
-        if is_repeat and not is_reported:
+        if is_lasting and is_repeat and not is_reported:
             cause = incidents.cause_digest(incidents.HELD_BACK, task.handler.function_name)
             failure = TaskFailure(f"{_HELD_BACK} in the worker {self._owner}.", None, cause)
             incidents.open_incident(db, _build_incident(task, incidents.HELD_BACK, failure))

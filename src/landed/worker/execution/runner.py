@@ -42,12 +42,18 @@ from landed.worker.definitions.attempt_scope import AttemptScope, HandlerError, 
 from landed.worker.definitions.registry import Handler, Registry
 from landed.worker.dispatch.dispatcher import QueueRunner
 from landed.worker.dispatch.loops import Grace, report_failure
-from landed.worker.dispatch.overdue import PER_FUNCTION_MAX, OverdueThreads
+from landed.worker.dispatch.overdue import (
+    PER_FUNCTION_MAX,
+    RECHECK_S,
+    OverdueThreads,
+    needs_incident,
+    recheck_delay_s,
+)
 from landed.worker.execution.atomic_caller import AtomicCaller, Invocation, TaskTransaction
 from landed.worker.execution.failures import DEFER_US, FailureRecorder, HandlingSettings
 from landed.worker.execution.loaded_task import HandlerCall, LoadedTask, merge_calls
 from landed.worker.execution.non_atomic_caller import NonAtomicCaller
-from landed.worker.execution.slots import LONG_S, RECHECK_S, Slots
+from landed.worker.execution.slots import LONG_S, Slots
 from landed.worker.execution.spare_connections import SpareConnections
 from landed.worker.jobs import merge_followers
 from landed.worker.store import incidents, tasks
@@ -231,8 +237,8 @@ class TaskRunner(QueueRunner[Sequence[LoadedTask]]):
             loaded, writes = await self.database.read(partial(self._prepare_tasks, claims))
         by_slot: dict[UUID, list[LoadedTask]] = {}
         for task in loaded:
-            if self._threads.is_at_limit(task.handler.function_name, task.row.task_id):
-                writes.append(self._hold_back(task))
+            if (limited_s := self._limited_for_s(task)) is not None:
+                writes.append(self._hold_back(task, limited_s))
             else:
                 by_slot.setdefault(task.claim.slot or task.row.task_id, []).append(task)
         if writes:
@@ -279,8 +285,9 @@ class TaskRunner(QueueRunner[Sequence[LoadedTask]]):
             scope.report(partial(self._report_outcome, [task], outcome, started_ms))
 
     def _can_start(self, task: LoadedTask, *, has_slot: bool) -> bool:
-        """Return whether a task was granted a slot, and its function is not paused."""
-        return has_slot and not self.is_paused(task.claim.function)
+        """Return whether a task was granted a slot, and is neither paused nor held back."""
+        is_allowed = not self.is_paused(task.claim.function) and self._limited_for_s(task) is None
+        return has_slot and is_allowed
 
     async def _count_lost_attempt(self, task: LoadedTask) -> LoadedTask:
         """Count the attempt of a worker that died or stalled, and return the task with its new count."""
@@ -546,7 +553,7 @@ class TaskRunner(QueueRunner[Sequence[LoadedTask]]):
             return
         # It is not known which task of a batch is at fault.
         subject = batch[0].row.task_id if len(batch) == 1 else None
-        self._threads.add(invocation.handler.function_name, subject, thread)
+        self._threads.add(invocation.handler.function_name, subject, thread, batch[0].row.tenant)
         if batch[0].is_atomic:  # any other function can still succeed
             self._timed_out[invocation] = batch
             thread.add_done_callback(lambda _: self._timed_out.pop(invocation))
@@ -555,23 +562,30 @@ class TaskRunner(QueueRunner[Sequence[LoadedTask]]):
         self._slots.grant()
         self.on_capacity()
 
-    def _hold_back(self, task: LoadedTask) -> _Write:
-        """Return the write that puts back a task, because it or its function has too many overdue threads."""
+    def _limited_for_s(self, task: LoadedTask) -> float | None:
+        row = task.row
+        return self._threads.limited_for_s(task.handler.function_name, row.task_id, row.tenant)
+
+    def _hold_back(self, task: LoadedTask, limited_s: float) -> _Write:
+        """Return the write that puts back a task, because of too many overdue threads."""
         function = task.handler.function_name
         count = self._threads.count(function)
         now_s = time.monotonic()
         if now_s > self._held_back_until_s:
             self._held_back_since_s = now_s
             self._on_event("worker.held_back", {"function": function, "threads": count})
-        self._held_back_until_s = now_s + 3 * RECHECK_S
+        delay_s = recheck_delay_s(limited_s, task.row.tenant)
+        self._held_back_until_s = now_s + delay_s + 2 * RECHECK_S
+        is_lasting = needs_incident(limited_s, self._timeout_of(task.handler))
+        record = partial(self._failures.record_held_back, task=task, is_lasting=is_lasting)
         if count < PER_FUNCTION_MAX:
-            return partial(self._failures.record_held_back, task=task, delay_s=RECHECK_S)
+            return partial(record, delay_s=delay_s)
         self._slots.leave_to_others(task.handler)
         # Tenants and equal due times can make each claim return another task.
         previous = self._last_held_back.get(function, task.claim)
         self._last_held_back[function] = task.claim
         previous_id = None if previous.token == task.claim.token else previous.task_id
-        return partial(self._failures.record_held_back, task=task, previous_id=previous_id)
+        return partial(record, previous_id=previous_id)
 
     def held_back_since_s(self) -> float:
         """Return the monotonic time since which overdue threads hold back due work, or ``math.inf``."""

@@ -13,7 +13,7 @@ from typing import Final
 
 from landed.worker.definitions.registry import Handler
 from landed.worker.dispatch.loops import POLL_S
-from landed.worker.dispatch.overdue import PER_FUNCTION_MAX, OverdueThreads
+from landed.worker.dispatch.overdue import PER_FUNCTION_MAX, RECHECK_S, OverdueThreads
 from landed.worker.store.claims import ClaimRequest
 from landed.worker.transaction.non_atomic import NonAtomicHandler
 
@@ -27,8 +27,6 @@ _QUICK_S: Final = 0.4
 """Tasks that take longer are not claimed far ahead, since another worker could start them sooner."""
 LONG_S: Final = 5.0
 """A task with ``atomic=False`` that has run for this long may well run for an hour."""
-RECHECK_S: Final = 5.0
-"""How often a worker checks whether the work that its overdue threads hold back is still waiting."""
 
 
 @dataclass(eq=False)
