@@ -16,7 +16,9 @@ PUBLISHED = HERE / "published.json"
 HEADINGS = ("Measure", "Landed", "Compared with", "Ratio", "CPU ratio")
 SUMMARY = (
     "`def` jobs",
+    "`def` jobs, two processes each",
     "Django jobs",
+    "Django jobs, two processes each",
     "Django jobs with `batch=50`",
     "`def` effects that take 300 ms, 8 at once (the default)",
     "Async effects that take 300 ms, 200 at once",
