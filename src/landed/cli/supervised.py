@@ -36,10 +36,11 @@ class Channel:
         end.set_inheritable(False)
         self._socket = end
         self._unread = b""
+        self._sending = threading.Lock()
 
     def send(self, *message: object) -> None:
-        """Send a message. It is dropped if the other process has exited."""
-        with suppress(OSError):
+        """Send a message from any thread. It is dropped if the other process has exited."""
+        with self._sending, suppress(OSError):
             self._socket.sendall(json.dumps(message).encode() + b"\n")
 
     def listen(self, on_message: Callable[[list[Any]], None]) -> None:
