@@ -245,7 +245,7 @@ def test_a_signal_limits_the_wait_of_a_retiring_child_to_the_grace_period(servic
     service.wait_for_events("worker.started", 2)
     service.parent.terminate()
     assert service.parent.wait(WITHIN_S) == 0
-    assert len(service.list_events("worker.cut_off")) == 1
+    assert service.list_events("worker.cut_off")  # also by the replacement, if it claims the task
 
 
 def test_a_retiring_child_exits_although_a_thread_spins(service):
