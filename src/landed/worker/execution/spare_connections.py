@@ -49,7 +49,7 @@ class SpareConnections:
             return
         engine = conn.engine
         with suppress(Exception):  # the task has committed
-            while _is_pool_full(conn):  # another task may fill it during a ping
+            if _is_pool_full(conn):  # only once, because each ping gives a refill time to undo it
                 pool = engine.pool
                 spare = _Spare(connect(engine), pool, time.monotonic(), contextvars.copy_context())
                 self._spares.append(spare)
