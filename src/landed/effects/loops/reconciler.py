@@ -282,14 +282,15 @@ class Reconciler(ApiLoop[claims.Claim]):
         It goes ahead of first attempts, because its key expires. Return ``False`` if no attempt could start.
         """
         effect = unresolved.effect
+        if not self._can_send(effect):
+            return False
         if (held_back_s := unresolved.definition.held_back_for_s(effect)) is not None:
             await self.database.transact(
                 lambda db: self._report_held_back(db, effect, unresolved.contract, held_back_s)
             )
             return False
         if (
-            not self._can_send(effect)
-            or mismatch_of(effect, unresolved.definition) is not None
+            mismatch_of(effect, unresolved.definition) is not None
             or self._hosts.is_host_blocked(effect.effect_id)
             or self._hosts.paused_for_s() is not None
         ):
