@@ -19,10 +19,8 @@ if TYPE_CHECKING:
 
     from landed.app import Landed
     from landed.cli.database import OpenedDatabase
-    from landed.db.connection import AppConnection
     from landed.ops.audit import Action
     from landed.ops.releases import StrandedWork
-    from landed.ops.timeline import Timeline
 
 
 # --- ``landed doctor``
@@ -314,8 +312,9 @@ def _explain(
         bool, typer.Option("--reveal", help="Print payloads too. This is audited.")
     ] = False,
 ) -> CommandResult:
-    """Show the state, the timeline and the next step of an event, effect, job or request.
+    """Show what happened to a subject: its events, jobs, effects and operators' decisions, in order.
 
+    That includes the work that enqueued them, and the work that they enqueued. A step's own id shows only that step.
     With --app, it also shows an aggregate's history, and with --reveal its state.
 
     Example: landed explain order/77 --database sqlite:///app.db
@@ -327,71 +326,76 @@ def _explain(
     work = CommandResult([], []) if db is None else _explain_work(db, action, what, reveal=reveal)
     aggregate = explain_aggregate(app, db, action, what, reveal=reveal)
     if not work.document and not aggregate.document:
-        hint = " An aggregate needs --app." if app is None else ""
-        raise ActionRejectedError(
-            f"Nothing matches {what}. Pass a subject such as order/77, a provider's event "
-            f"id, or an id. Finished work is deleted after the retention period.{hint}"
-        )
-    is_success = aggregate.is_success or bool(work.document)
-    return CommandResult(
-        aggregate.document + work.document, aggregate.lines + work.lines, is_success
-    )
+        sentences = [f"Nothing matches {what}.", *work.lines]
+        if app is None:
+            sentences.append("An aggregate needs --app.")
+        elif db is None:
+            sentences.append("`landed aggregates list` shows the names of the aggregates.")
+        raise ActionRejectedError(" ".join(sentences))
+    if not work.document:
+        return aggregate
+    return CommandResult(aggregate.document + work.document, aggregate.lines + work.lines)
 
 
 def _explain_work(db: OpenedDatabase, action: Action, what: str, *, reveal: bool) -> CommandResult:
     from landed.ops import audit
     from landed.ops.request_timeline import explain_requests
-    from landed.ops.timeline import SEARCH_MAX, find_related, load_timelines
+    from landed.ops.subjects import describe_searches, load_subject
     from landed.ops.triage import unknown_requests
     from landed.ops.triage.payloads import reveal_subject
 
-    def output(tx: AppConnection) -> list[Timeline]:
-        return list(load_timelines(tx, find_related(tx.conn, what)).values())
-
-    timelines = db.read_sync(output)
+    subject = db.in_background().read_sync(lambda tx: load_subject(tx, what))
     if db.read_sync(lambda tx: unknown_requests.find_keys(tx.conn, what)):
         unknown_requests.sweep_sync(db, what)  # the printed commands need an incident
-    document = db.read_sync(lambda tx: explain_requests(tx, what))
-    db.act(audit.audit_timelines, action, {timeline.id: timeline.kind for timeline in timelines})
-    document += [
-        {**asdict(timeline), "lines": [line._asdict() for line in timeline.lines]}
-        for timeline in timelines
+    requests = db.read_sync(lambda tx: explain_requests(tx, what))
+    db.act(audit.audit_timelines, action, {step.id: step.kind for step in subject.steps})
+    steps = [
+        {**asdict(step), "lines": [line.to_json() for line in step.lines]} for step in subject.steps
     ]
-    lines = []
-    for entry in document:
-        lines += _format_timeline(entry)
-        if reveal:
+    document = requests + steps
+    if reveal:
+        for entry in document:
             contents = db.act(reveal_subject, action, str(entry["id"]))
             entry["payloads"] = [payload.decode(errors="replace") for payload in contents]
-            lines += [f"  payload: {payload}" for payload in entry["payloads"]]
-    if len(timelines) >= SEARCH_MAX:
-        lines.append(f"The search stopped at {SEARCH_MAX} matches. Pass a whole key or an id.")
+    lines = []
+    for request in requests:
+        lines += _format_section(request, 0, len(request["lines"]))
+    for index, start, stop in subject.sections:
+        lines += _format_section(steps[index], start, stop)
+    lines += subject.notes
+    if subject.status:
+        lines.append(f"{what} {subject.status}.")
+    if not document:
+        lines.append(db.read_sync(lambda tx: describe_searches(tx.conn)))
     return CommandResult(document, lines)
 
 
 explain = with_options(_explain, why="viewed with landed explain")
 
 
-def _format_timeline(timeline: dict[str, Any]) -> list[str]:
-    # The state is that of the work. Beside the subject alone, it would read as the order's own.
-    name, subject = timeline.get("name"), timeline["subject"]
+def _format_section(step: dict[str, Any], start: int, stop: int) -> list[str]:
+    # The state is that of the step. Beside the subject alone, it would read as the order's own.
+    name, subject = step.get("name"), step["subject"]
     title = f"{name} ({subject})" if name else subject
-    output = [
-        ": ".join(filter(None, (f"{title} is {timeline['state']}", timeline["explanation"]))),
-        f"  {timeline['kind']} {timeline['id']}",
-    ]
-    for line in timeline["lines"]:
+    if start:
+        output = [f"Continued: {title}"]
+    else:
+        heading = ": ".join(filter(None, (f"{title} is {step['state']}", step["explanation"])))
+        output = [heading, f"  {step['kind']} {step['id']}"]
+    for line in step["lines"][start:stop]:
         output.append(
             f"  {format_time(line['at_us'])}  {line['text']}"
             + (f": {line['detail']}" if line["detail"] else "")
         )
         output += [f"      {frame}" for frame in line["traceback"].splitlines()]
+    if stop < len(step["lines"]):
+        return output
     for title, items in (
-        ("next", [timeline["waits_for"]] if timeline["waits_for"] else []),
+        ("next", [step["waits_for"]] if step["waits_for"] else []),
         # A line for each, because a shell would run all of these opposite commands.
-        *(("can be resolved by", [way]) for way in timeline["resolvable_by"]),
-        ("related", [f"{kind} {id}" for kind, id in timeline["related"]]),
+        *(("can be resolved by", [way]) for way in step["resolvable_by"]),
+        ("related", [f"{kind} {id}" for kind, id in step["related"]]),
     ):
         if items:
             output.append(f"  {title}: {'; '.join(items)}")
-    return output
+    return output + [f"  payload: {payload}" for payload in step.get("payloads", ())]

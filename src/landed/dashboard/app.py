@@ -47,7 +47,8 @@ from landed.ops.audit import Action, audit_timelines
 from landed.ops.monitoring import probes
 from landed.ops.replays.dry_run import DryRun
 from landed.ops.replays.retained import replay_event
-from landed.ops.timeline import SEARCH_MAX, find_related, load_timelines, subjects_of
+from landed.ops.subjects import StepSearch
+from landed.ops.timeline import load_timelines, subjects_of
 from landed.ops.triage import unknown_requests
 from landed.ops.triage.incidents import ExternalIncidents, IncidentList
 from landed.ops.triage.resolution import (
@@ -344,9 +345,10 @@ class Dashboard:
                 )
             case ["api", "find"]:
                 text = check_text("q", query.get("q", ""))
-                await self._audit_access(actor, lambda conn: find_related(conn, text))
-                found = await self._read(lambda incident_list: incident_list.find(text))
-                return JSONResponse({"found": found, "is_cut": len(found) >= SEARCH_MAX})
+                await self._audit_access(actor, lambda conn: StepSearch(conn, text).ids)
+                return JSONResponse(
+                    await self._read(lambda incident_list: incident_list.find(text))
+                )
             case ["api", "aggregates"]:
                 text = check_text("q", query.get("q", ""))
                 return JSONResponse({"aggregate": await aggregates.find(self._runtime, text)})

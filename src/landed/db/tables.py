@@ -274,9 +274,10 @@ def _task_columns() -> list[Column[Any]]:
         payload("body"),
         # Set if the same key can be enqueued again. Such a task leaves a marker.
         blob("arguments_digest", nullable=True),
-        # The hashed id of the event, effect or job that enqueued it, by which an erasure finds it.
+        # The hashed id of the event, effect or job that enqueued it, by which erasures and timelines find it.
         string("cause_digest", nullable=True),
         string("order_key", nullable=True),
+        # "live", or the replay that started it. A job has "cause:ID" if other work enqueued it.
         string("origin", default="live"),
         string("tenant", nullable=True),
     ]
@@ -343,6 +344,9 @@ Index(
 )
 # NULLs are excluded, because with many of them SQLite's planner would ignore the index.
 Index(PREFIX + "tasks_cause", tasks.c.cause_id, **partial_index("cause_id IS NOT NULL"))
+Index(
+    PREFIX + "tasks_cause_digest", tasks.c.cause_digest, **partial_index("cause_digest IS NOT NULL")
+)
 Index(PREFIX + "tasks_run_lock", tasks.c.run_lock, **partial_index("run_lock IS NOT NULL"))
 FAILING_TASKS: Final = "state = 'queued' AND last_error IS NOT NULL"
 Index(PREFIX + "tasks_failing", tasks.c.created_at, **partial_index(FAILING_TASKS))
@@ -390,6 +394,11 @@ Index(
     PREFIX + "finished_tasks_cause",
     finished_tasks.c.cause_id,
     **partial_index("cause_id IS NOT NULL"),
+)
+Index(
+    PREFIX + "finished_tasks_cause_digest",
+    finished_tasks.c.cause_digest,
+    **partial_index("cause_digest IS NOT NULL"),
 )
 FINISHED_STATES: Final = "state IN ('done','cancelled')"
 """True of every row. Only retention states it, so no other query walks this index for its order."""

@@ -42,7 +42,7 @@ def _explain(row: Row[Any], now_us: int) -> dict[str, Any]:
         "tenant": row.tenant,
         "state": state,
         "explanation": explanation,
-        "lines": [line._asdict() for line in lines],
+        "lines": [line.to_json() for line in lines],
         "waits_for": waits_for,
         "resolvable_by": commands,
         "related": [],

@@ -9,11 +9,12 @@ from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime
+from functools import cached_property
 from operator import itemgetter
 from typing import Any, Final, NamedTuple
 from uuid import UUID
 
-from sqlalchemy import ColumnElement, Connection, FromClause, RowMapping, Text, select
+from sqlalchemy import ColumnElement, Connection, FromClause, Row, RowMapping, Select, Text, select
 
 from landed._internal.tenants import format_subject, scoped, unscoped
 from landed.db.connection import AppConnection
@@ -204,7 +205,9 @@ def _parse_uuid(text: str) -> UUID | None:
 
 GOOD: Final = "good"
 BAD: Final = "bad"
-_NO_FILTERS: Final[Mapping[str, str]] = {}
+MANUAL_REVIEW: Final = "manual review: landed incidents list"
+_CAUSED_MAX: Final = 100
+"""How many of an event's messages and effects are read. One event may enqueue thousands."""
 
 
 class TimelineEntry(NamedTuple):
@@ -220,6 +223,12 @@ class TimelineEntry(NamedTuple):
     tone: str | None = None
     """``good``, ``bad`` or ``None``."""
     traceback: str = ""
+    is_attached: bool = False
+    """Whether it stays beside its neighbor among the entries of other steps, as an attempt's outcome does."""
+
+    def to_json(self) -> dict[str, Any]:
+        """Return the fields that ``landed explain --json`` prints."""
+        return {name: value for name, value in self._asdict().items() if name != "is_attached"}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -250,6 +259,27 @@ def load_timelines(db: AppConnection, ids: Collection[UUID]) -> Mapping[UUID, Ti
     return _TimelineLoader(db, ids).load() if ids else {}
 
 
+def find_caused_tasks(conn: Connection, ids: Collection[UUID]) -> dict[UUID, UUID]:
+    """Return the event or effect of each handler's task, ``done`` task and message, up to a limit for each."""
+    return {
+        row.task_id: row.cause_id
+        for table in (tasks, finished_tasks)
+        for row in _read_caused(conn, select(*table.c["task_id", "cause_id"]), ids)
+    }
+
+
+def _read_caused(
+    conn: Connection, query: Select[Any], ids: Collection[object]
+) -> Sequence[Row[Any]]:
+    """Return up to ``_CAUSED_MAX`` rows for each ``cause_id``, usually with one statement."""
+    cause_id = query.selected_columns.cause_id
+    query = query.limit(_CAUSED_MAX)
+    rows = conn.execute(query.where(cause_id.in_(ids))).all()
+    if len(rows) < _CAUSED_MAX:
+        return rows
+    return [row for id in ids for row in conn.execute(query.where(cause_id == id))]
+
+
 class _TimelineLoader:
     """A builder of timelines. It reads each table once, on first use, for all requested ids."""
 
@@ -264,11 +294,13 @@ class _TimelineLoader:
         # A handler's task is shown in the timeline of its event or effect.
         cause_ids = {row["cause_id"] for row in self._tasks.values()} - {None}
         self._ids |= cause_ids
-        handler_tasks = [
-            row for id in self._ids for row in self._rows_for(all_tasks.c.cause_id, id)
-        ]
-        self._subjects = list(self._ids)
-        self._ids |= {row["task_id"] for row in handler_tasks}
+        self._subjects = sorted(self._ids)
+        task_ids = {*find_caused_tasks(db.conn, self._subjects), *self._tasks}
+        self._ids |= task_ids
+        self._tasks_by_cause: dict[UUID, list[RowMapping]] = defaultdict(list)
+        query = select(all_tasks).where(all_tasks.c.task_id.in_(task_ids))
+        for row in db.conn.execute(query).mappings():
+            self._tasks_by_cause[row["cause_id"]].append(row)
         self._effects = {effect.effect_id: effect for effect in views(db.conn, self._subjects)}
 
     def load(self) -> dict[UUID, Timeline]:
@@ -288,13 +320,16 @@ class _TimelineLoader:
             return self._event_timeline(receipt)
         return None
 
+    @cached_property
+    def _effects_by_event(self) -> Mapping[str, list[UUID]]:
+        links = select(effect_causes).where(effect_causes.c.cause_kind == RECEIPT)
+        effect_ids = defaultdict(list)
+        for row in _read_caused(self._conn, links, list(map(str, self._subjects))):
+            effect_ids[row.cause_id].append(row.effect_id)
+        return effect_ids
+
     def _rows_for(
-        self,
-        column: ColumnElement[Any],
-        id: UUID,
-        prefix: str = "",
-        *,
-        kinds: Mapping[str, str] = _NO_FILTERS,
+        self, column: ColumnElement[Any], id: UUID, prefix: str = ""
     ) -> Sequence[RowMapping]:
         """Return a table's rows for one event, effect or job.
 
@@ -304,16 +339,12 @@ class _TimelineLoader:
             column: The column to search for ``id``.
             id: The id of the event, effect or job.
             prefix: The string that precedes the id in a string column.
-            kinds: Extra filters that let the query use an index. Maps a column name to its allowed
-                values, separated by spaces.
         """
         is_text = isinstance(column.type, Text)
         if column not in self._rows:
             values = [f"{prefix}{item_id}" if is_text else item_id for item_id in self._ids]
             grouped: dict[object, list[RowMapping]] = defaultdict(list)
             query = select(column.table).where(column.in_(values))
-            for name, kind in kinds.items():
-                query = query.where(column.table.c[name].in_(kind.split()))
             for row in self._conn.execute(query).mappings():
                 grouped[row[column.name]].append(row)
             self._rows[column] = grouped
@@ -347,9 +378,11 @@ class _TimelineLoader:
             TimelineEntry(row["received_at"], text, "the first payload is used", BAD)
             for row in self._rows_for(receipt_conflicts.c.receipt_id, id)
         ]
-        task_rows = self._rows_for(all_tasks.c.cause_id, id)
+        task_rows = self._tasks_by_cause[id]
         lines += [line for row in task_rows for line in self._task_entries(row)]
-        effect_links = self._rows_for(effect_causes.c.cause_id, id, kinds={"cause_kind": RECEIPT})
+        effect_ids = self._effects_by_event[str(id)]
+        if max(len(task_rows), len(effect_ids)) >= _CAUSED_MAX:
+            lines.append(TimelineEntry(None, "Only a part of the work that it enqueued is listed"))
         return Timeline(
             kind=RECEIPT,
             id=id,
@@ -360,7 +393,7 @@ class _TimelineLoader:
             explanation=_explain_receipt(receipt, quarantine_row),
             lines=_sort_by_time([*lines, *self._operator_entries(RECEIPT, id)]),
             waits_for=self._describe_next_step([id, *(row["task_id"] for row in task_rows)]),
-            related=tuple((EFFECT, str(row["effect_id"])) for row in effect_links),
+            related=tuple((EFFECT, str(effect_id)) for effect_id in effect_ids),
         )
 
     def _job_timeline(self, row: RowMapping) -> Timeline:
@@ -368,7 +401,7 @@ class _TimelineLoader:
         subject = row["key"]  # a message is named by its id, as in its incident
         if row["kind"] != "message":
             subject = subscriptions.format_key(self._key_prefixes, name, row["key"])
-        enqueued = TimelineEntry(row["created_at"], "The task was enqueued", name)
+        enqueued = TimelineEntry(row["created_at"], "The task was enqueued", name, is_attached=True)
         return Timeline(
             kind=TASK,
             id=row["task_id"],
@@ -393,24 +426,29 @@ class _TimelineLoader:
         lines = []
         for row in causes:
             enqueued_by = (row["function"] or "the application").partition("/")[0]
+            if row["cause_kind"] == "operator":
+                enqueued_by = "an operator"
             detail = f"{effect.function}, by {enqueued_by}"
-            # The id of the application's own transaction means nothing to an operator.
-            if row["cause_kind"] != "local":
-                detail += f", {row['cause_kind']} {unscoped(row['cause_id'])}"
-            lines.append(TimelineEntry(row["requested_at"], "The effect was enqueued", detail))
+            text = "The effect was enqueued"
+            lines.append(TimelineEntry(row["requested_at"], text, detail, is_attached=True))
         for row in self._rows_for(attempts.c.task_id, id):
             lines += _attempt_entries(row, get_display_name(effect.api))
-        for row in self._rows_for(reconciliations.c.effect_id, id):
+        checks = self._rows_for(reconciliations.c.effect_id, id)
+        for row in checks:
             text = _CHECK_TEXT.get((row["method"], row["result"])) or _FINDING_TEXT[row["result"]]
             repeats = f"{row['repeats']} times" if row["repeats"] > 1 else ""
             lines.append(TimelineEntry(row["checked_at"], text, row["evidence"] or repeats))
-        done_tasks = self._rows_for(all_tasks.c.cause_id, id)
-        lines += [line for row in done_tasks for line in self._task_entries(row)]
         if effect.finished_at is not None:
             certainty = (effect.certainty or "").replace("_", " ")
             tone = GOOD if effect.state is EffectState.CONFIRMED else BAD
             text = _GIVEN_UP if effect.is_given_up else _END_TEXT[effect.state]
-            lines.append(TimelineEntry(effect.finished_at, text, f"certainty: {certainty}", tone))
+            end = TimelineEntry(effect.finished_at, text, f"certainty: {certainty}", tone)
+            is_by_attempt = (
+                effect.state in (EffectState.CONFIRMED, EffectState.REJECTED) and not checks
+            )
+            lines.append(end._replace(is_attached=is_by_attempt))
+        done_tasks = self._tasks_by_cause[id]
+        lines += [line for row in done_tasks for line in self._task_entries(row)]
         return Timeline(
             kind=EFFECT,
             id=id,
@@ -451,13 +489,14 @@ class _TimelineLoader:
                 TimelineEntry(
                     attempt["started_at"], "An attempt began", f"{name}, by {attempt['worker']}"
                 ),
-                TimelineEntry(attempt["ended_at"], "The attempt failed", error, BAD, trace),
+                TimelineEntry(
+                    attempt["ended_at"], "The attempt failed", error, BAD, trace, is_attached=True
+                ),
             ]
         reason = f"{function}: {row['last_error']}" if row["last_error"] else function
         if row["state"] == "done":  # a handler's time is the start of its transaction
-            lines.append(
-                TimelineEntry(row["finished_at"], "The task ran and succeeded", function, GOOD)
-            )
+            text = _SUCCESS_TEXT.get(row["kind"], "The task ran and succeeded")
+            lines.append(TimelineEntry(row["finished_at"], text, function, GOOD))
         elif row["state"] == "cancelled":
             lines.append(TimelineEntry(row["finished_at"], "The task was cancelled", reason))
         elif row["last_error"] not in (None, *(attempt["error"] for attempt in failures[-1:])):
@@ -469,7 +508,7 @@ class _TimelineLoader:
         """Describe the next step for an event, effect or job, such as "a worker runs it now"."""
         for id in ids:
             if any(row["state"] == "open" for row in self._rows_for(incidents.c.subject_id, id)):
-                return "manual review: landed incidents list"
+                return MANUAL_REVIEW
         times = [row["ready_at"] for id in ids for row in self._rows_for(tasks.c.task_id, id)]
         due = min((at_us for at_us in times if at_us is not None), default=None)
         if due is None:
@@ -498,6 +537,11 @@ class _TimelineLoader:
         return lines
 
 
+_SUCCESS_TEXT: Final = {
+    "handler": "Its handler ran and succeeded",
+    "done": "Its done function ran and succeeded",
+}
+"""By the kind of a task."""
 _QUARANTINE_TEXT: Final = {
     "released": "The event was released from quarantine",
     "rejected": "The event was rejected",
@@ -561,7 +605,8 @@ def _attempt_entries(row: RowMapping, api: str) -> list[TimelineEntry]:
         response = " ".join(str(row[name]) for name in ("response_code", "error") if row[name])
         text = _OUTCOME_TEXT[row["outcome"]]
         tone = GOOD if row["outcome"] == "success" else BAD
-        lines.append(TimelineEntry(row["ended_at"], text, response, tone, row["traceback"] or ""))
+        trace = row["traceback"] or ""
+        lines.append(TimelineEntry(row["ended_at"], text, response, tone, trace, is_attached=True))
     if row["late_outcome"] is not None:
         late = _OUTCOME_TEXT[row["late_outcome"]]
         lines.append(TimelineEntry(row["late_at"], "A late response arrived", late))

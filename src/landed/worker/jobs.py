@@ -764,6 +764,7 @@ class _NewJob:
             delay_us=self.after_us or None,
             triggered_at=self.tx.cause.delayed_since_us(self.after_us),
             cause_digest=self.tx.cause.digest,
+            origin=self.tx.cause.job_origin,
             tenant=self.tenant,
         )
 

@@ -36,7 +36,7 @@ EXCEPTIONS = [
             "landed erase --caller bob",
         ),
         "*",
-        "It must miss nothing. Indexes of callers, causes and the parts of keys would slow every write.",
+        "It must miss nothing. Indexes of callers and of the parts of keys would slow every write.",
         is_paged=True,
     ),
     Exemption(

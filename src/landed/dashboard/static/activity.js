@@ -196,7 +196,8 @@ async function openItem() {
   let content;
   try {
     const found = await get(`api/activity/${id}`);
-    content = [head(found.item.subject), itemDetails(found)];
+    const { subject, function: name } = found.item; // beside the subject alone, the state would read as the order's own
+    content = [head(name === null ? subject : `${name} (${subject})`), itemDetails(found)];
   } catch (error) { content = [head("Not available"), h("p", {}, error.message)]; }
   if (id !== openId()) return;
   drawer.replaceChildren(h("div", {}, content));
@@ -210,10 +211,11 @@ function itemDetails({ item, timeline: lines, explanation, waits_for: next, rela
     ["Kind", describe(item)], ["Function", item.function], ["Status", item.kind === "effect" || item.function === null ? sentence(explanation) : ""],
     ["Next", next && sentence(next)], ["Id", item.id],
   ];
-  const needsReview = ["unknown", "failed", "quarantined"].includes(item.state) || item.is_contradicted;
+  const needsReview = ["unknown", "failed", "quarantined"].includes(item.state) || item.is_contradicted || next.startsWith("manual review");
   const actions = [...actionButtons([item], false), ...(needsReview ? [h("a", { class: "button", href: `./?find=${item.id}` }, "Review in Incidents")] : [])];
   return [
     h("p", {}, stateOf(item)),
+    item.kind === "publication" ? null : h("p", {}, h("a", { href: `./?find=${encodeURIComponent(item.subject)}` }, `Show all steps of ${item.subject}`)),
     h("dl", { class: "details" }, details.filter(([, value]) => value).map(([name, value]) => [h("dt", {}, name), h("dd", {}, value)])),
     actions.length ? h("div", { class: "actions" }, actions) : null,
     h("h3", {}, "Timeline"), timeline(lines),

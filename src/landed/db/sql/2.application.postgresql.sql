@@ -124,7 +124,7 @@ SELECT landed.landed_copy_grants('FUNCTION', 'landed.landed_end', 'landed.landed
 
 SELECT landed.landed_copy_grants('FUNCTION', 'landed.landed_end', 'landed.landed_copy_grants');
 
-SELECT landed.landed_lock('ACCESS EXCLUSIVE', 'landed.landed_tasks', 'landed.landed_incidents', 'landed.landed_audit_log');
+SELECT landed.landed_lock('ACCESS EXCLUSIVE', 'landed.landed_tasks', 'landed.landed_finished_tasks', 'landed.landed_incidents', 'landed.landed_audit_log');
 
 -- This rewrites no row. Claims mark the tasks that are already waiting, a page at a time.
 ALTER TABLE landed.landed_tasks ADD COLUMN IF NOT EXISTS is_blocked BOOLEAN DEFAULT false NOT NULL;
@@ -137,6 +137,10 @@ CREATE INDEX CONCURRENTLY IF NOT EXISTS landed_tasks_tenant_free ON landed.lande
 CREATE INDEX CONCURRENTLY IF NOT EXISTS landed_incidents_requests ON landed.landed_incidents (subject_id) WHERE state <> 'closed' AND kind = 'unknown_request';
 
 CREATE INDEX CONCURRENTLY IF NOT EXISTS landed_audit_log_actions ON landed.landed_audit_log (action, at);
+
+CREATE INDEX CONCURRENTLY IF NOT EXISTS landed_tasks_cause_digest ON landed.landed_tasks (cause_digest) WHERE cause_digest IS NOT NULL;
+
+CREATE INDEX CONCURRENTLY IF NOT EXISTS landed_finished_tasks_cause_digest ON landed.landed_finished_tasks (cause_digest) WHERE cause_digest IS NOT NULL;
 
 -- After this lock, no open transaction has removed a task without the triggers below.
 SELECT landed.landed_lock('SHARE ROW EXCLUSIVE', 'landed.landed_tasks');

@@ -10,6 +10,10 @@ CREATE INDEX main.landed_incidents_requests ON landed_incidents (subject_id) WHE
 
 CREATE INDEX main.landed_audit_log_actions ON landed_audit_log (action, at);
 
+CREATE INDEX main.landed_tasks_cause_digest ON landed_tasks (cause_digest) WHERE cause_digest IS NOT NULL;
+
+CREATE INDEX main.landed_finished_tasks_cause_digest ON landed_finished_tasks (cause_digest) WHERE cause_digest IS NOT NULL;
+
 -- SQLite has one writer, so its triggers unblock the next tasks themselves.
 CREATE TRIGGER main.landed_tasks_arrive AFTER INSERT ON landed_tasks WHEN NEW.order_key IS NOT NULL BEGIN
   UPDATE landed_tasks SET is_blocked = NOT is_blocked WHERE task_id = NEW.task_id AND is_blocked <> EXISTS (

@@ -158,11 +158,6 @@ def _read_argument(conn: Connection, payload: Select[Any], path: str) -> object:
 
 def _add_consequences(conn: Connection, matches: Matches) -> None:
     """Add the effects, jobs and messages that the matches caused, directly or indirectly."""
-    tasks_by_cause: dict[str, list[UUID]] = {}
-    for table in _TASK_TABLES:
-        for id, digest in read_in_pages(conn, select(*table.c["task_id", "cause_digest"])):
-            if digest is not None:
-                tasks_by_cause.setdefault(digest, []).append(id)
     # The index of the causes starts with their kind.
     kind = effect_causes.c.cause_kind
     has_any_kind = kind.in_(conn.scalars(distinct_values(kind)).all())
@@ -175,7 +170,8 @@ def _add_consequences(conn: Connection, matches: Matches) -> None:
             row.effect_id
             for row in _select_rows(conn, effect_causes.c.cause_id, causes, has_any_kind)
         }
-        tasks = {id for cause in causes for id in tasks_by_cause.get(hash_text(cause), ())}
+        digests = set(map(hash_text, causes))
+        tasks = {row.task_id for row in _select_rows(conn, all_tasks.c.cause_digest, digests)}
         others -= matches.effects
         tasks -= matches.messages
         matches.effects |= others

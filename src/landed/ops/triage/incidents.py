@@ -7,7 +7,7 @@ the state of queues and workers.
 from __future__ import annotations
 
 import shlex
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cached_property
 from typing import Any, Final, NamedTuple, Protocol
 from uuid import UUID
@@ -42,7 +42,14 @@ from landed.effects.store.next_step import UNRESOLVED, NextStep, next_step
 from landed.effects.store.records import EFFECT, reconcile_queue
 from landed.inbox.receipts import RECEIPT
 from landed.ops.audit import details_of
-from landed.ops.timeline import TimelineEntry, find_related, find_subjects, load_timelines
+from landed.ops.subjects import describe_searches, load_subject
+from landed.ops.timeline import (
+    TimelineEntry,
+    find_caused_tasks,
+    find_related,
+    find_subjects,
+    load_timelines,
+)
 from landed.ops.triage import bulk, unknown_requests
 from landed.ops.triage.incident_text import (
     KIND_OF,
@@ -521,7 +528,12 @@ class IncidentList:
         if entry is not None:
             return [entry if is_brief else self._with_details(entry)]
         find = find_related if with_related else find_subjects
-        causes = self._causes(find(self.db.conn, text), is_narrow=is_narrow)
+        subject_ids = find(self.db.conn, text)
+        caused = select(*all_tasks.c["task_id", "cause_id"]).where(
+            all_tasks.c.cause_id.in_(subject_ids)
+        )
+        owner_ids = {id: id for id in subject_ids} | dict(self.db.conn.execute(caused).all())
+        causes = self._causes(owner_ids, is_narrow=is_narrow)
         ids = [*causes.values(), *self._requests_named(text, is_narrow=is_narrow)]
         matches = (self.get_open(cause) for cause in dict.fromkeys(ids))
         return [
@@ -534,17 +546,11 @@ class IncidentList:
         rows = unknown_requests.find_incidents(self.db.conn, text)
         return [f"{ITEM}{row.incident_id}" if is_narrow else row.cause for row in rows]
 
-    def _causes(self, ids: Collection[UUID], *, is_narrow: bool) -> Mapping[UUID, str]:
+    def _causes(self, owner_ids: Mapping[UUID, UUID], *, is_narrow: bool) -> Mapping[UUID, str]:
         """Map the ids of events, effects or jobs to the ids of their open incidents.
 
-        If an event's handler has an incident, it is returned under the event's id. The same applies
-        to handlers that effects and jobs triggered.
+        ``owner_ids`` has the id under which each incident is returned, such as the event of a handler's task.
         """
-        owner_ids = {id: id for id in ids}
-        handler_tasks = select(*all_tasks.c["task_id", "cause_id"]).where(
-            all_tasks.c.cause_id.in_(ids)
-        )
-        owner_ids |= {row.task_id: row.cause_id for row in self.db.conn.execute(handler_tasks)}
         query = select(*incidents.c["incident_id", "subject_id", "kind", "cause"]).where(
             IS_OPEN, incidents.c.subject_id.in_([str(id) for id in owner_ids])
         )
@@ -578,30 +584,39 @@ class IncidentList:
                 return {**stored, "version": self.now_us, **ended}
         return incident
 
-    def find(self, text: str) -> list[Json]:
-        """Search for events, effects and jobs by id or by a name such as ``order/77``.
-
-        Returns each match as JSON, with its history and its open incident, if any.
-        """
-        timelines = load_timelines(self.db, find_related(self.db.conn, text))
-        causes = self._causes(timelines, is_narrow=True)
+    def find(self, text: str) -> Json:
+        """Return the timeline of a subject such as ``order/77`` as JSON, with its open incidents."""
+        subject = load_subject(self.db, text)
+        ids = [step.id for step in subject.steps]
+        owner_ids = {id: id for id in ids} | find_caused_tasks(self.db.conn, ids)
+        causes = self._causes(owner_ids, is_narrow=True)
+        entries = {cause: self.get_open(cause) for cause in set(causes.values())}
         others = [
             self._format_derived(derived) for derived in self._derived if text == derived.info.about
         ]
         others += filter(None, map(self.get_open, self._requests_named(text, is_narrow=True)))
-        return [
+        found: list[Json] = [
+            {
+                "subject": step.subject,
+                "name": step.name,
+                "event": str(step.id) if step.kind == RECEIPT else None,
+                "timeline": format_timeline(step.lines, self.now_us),
+                "waits_for": step.waits_for,
+                "incident": entries[causes[step.id]] if step.id in causes else None,
+            }
+            for step in subject.steps
+        ]
+        found += [
             {"subject": incident["subject"], "event": None, "timeline": None, "incident": incident}
             for incident in others
-        ] + [
-            {
-                "subject": timeline.subject,
-                "name": timeline.name,
-                "event": str(id) if timeline.kind == RECEIPT else None,
-                "timeline": format_timeline(timeline.lines, self.now_us),
-                "incident": self.get_open(causes[id]) if id in causes else None,
-            }
-            for id, timeline in timelines.items()
         ]
+        return {
+            "found": found,
+            "sections": [section._asdict() for section in subject.sections],
+            "status": subject.status,
+            "notes": subject.notes,
+            "hint": "" if found else describe_searches(self.db.conn),
+        }
 
     def items(self, id: str, after: str = "") -> Json:
         """Return a page of the events, effects or jobs that an incident affects, as JSON.

@@ -133,6 +133,7 @@ def _build_job_call(row: tasks.TaskRow, handler: Handler) -> HandlerCall:
     cause = Cause(
         kind="job",
         id=f"{row.function}/{row.key}",
+        job_id=row.task_id,
         handler=row.function,
         tenant=row.tenant,
         since_us=since_us,

@@ -158,7 +158,7 @@ def add(db: AppConnection, new_tasks: Sequence[NewTask], *others: WriteStep) -> 
 
 def add_once(db: AppConnection, task: NewTask) -> bool:
     """Store a task unless its key has a row or a marker, and return whether it was stored."""
-    marker = _marker_digest(db, task.kind, task.function, task.key)
+    marker = marker_digest(db, task.kind, task.function, task.key)
     result = _ADD_ONCE.execute(db, marker=marker, **_values_of(db.new_id(), task))
     return result.first() is not None
 
@@ -168,7 +168,7 @@ def add_each_once(db: AppConnection, new_tasks: Sequence[NewTask]) -> list[bool]
     is_stored = []
     for page in split_pages(new_tasks):
         rows = [
-            row | {"marker": _marker_digest(db, row["kind"], row["function"], row["key"])}
+            row | {"marker": marker_digest(db, row["kind"], row["function"], row["key"])}
             for row in _build_rows(db, page)
         ]
         stored_ids = {row.task_id for row in _ADD_ONCE.run_returning(db, rows)}
@@ -227,7 +227,7 @@ def find(db: AppConnection, kind: str, function: str, key: str) -> TaskRow | Non
     if rows:
         # A running task has both rows in its own transaction. The finished one takes precedence.
         return TaskRow(*max(rows, key=lambda row: row.state in ("done", "cancelled")))
-    marker = markers.find(db.conn, _marker_digest(db, kind, function, key))
+    marker = markers.find(db.conn, marker_digest(db, kind, function, key))
     if marker is None:
         return None
     values: dict[str, Any] = dict.fromkeys(TaskRow.__struct_fields__) | {
@@ -245,13 +245,13 @@ def find(db: AppConnection, kind: str, function: str, key: str) -> TaskRow | Non
 
 def add_cause(db: AppConnection, job: TaskRow, cause_digest: str) -> None:
     """Record that one more cause has enqueued a job. Its row has only the first."""
-    identity = _marker_digest(db, job.kind, job.function, job.key)
+    identity = marker_digest(db, job.kind, job.function, job.key)
     markers.write(db, [markers.call_marker(identity, cause_digest)])
 
 
 def has_cause(db: AppConnection, job: TaskRow, cause_digest: str) -> bool:
     """Return whether a cause has enqueued a job, even if retention has deleted the job's row."""
-    identity = _marker_digest(db, job.kind, job.function, job.key)
+    identity = marker_digest(db, job.kind, job.function, job.key)
     is_job = has_key(all_tasks, {"kind": job.kind, "function": job.function, "key": job.key})
     first_digest = db.conn.scalar(select(all_tasks.c.cause_digest).where(is_job))
     call = markers.call_marker(identity, cause_digest)
@@ -271,7 +271,7 @@ def markers_of(db: AppConnection, row: Row[Any]) -> list[markers.Marker]:
     """
     if row.arguments_digest is None:
         return []
-    identity = _marker_digest(db, row.kind, row.function, row.key)
+    identity = marker_digest(db, row.kind, row.function, row.key)
     due_us = row.not_before or row.created_at
     details = {"attempts": row.attempts or None}
     task_markers = [markers.Marker(identity, row.state, row.arguments_digest, due_us, details)]
@@ -280,7 +280,8 @@ def markers_of(db: AppConnection, row: Row[Any]) -> list[markers.Marker]:
     return task_markers
 
 
-def _marker_digest(db: AppConnection, kind: str, function: str, key: str) -> bytes:
+def marker_digest(db: AppConnection, kind: str, function: str, key: str) -> bytes:
+    """Return the digest of the marker that remains of a deleted task."""
     return db.context.identity_digest("task marker", kind, function, key)[: markers.DIGEST_BYTES]
 
 

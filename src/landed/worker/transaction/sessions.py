@@ -108,6 +108,8 @@ class Cause(Struct, frozen=True, kw_only=True):
 
     kind: str
     id: str
+    job_id: UUID | None = None
+    """The id of a job's row. Its ``id`` is its name and key."""
     handler: str | None = None
     origin: str = "live"
     tenant: str | None = None
@@ -135,9 +137,23 @@ class Cause(Struct, frozen=True, kw_only=True):
         # Hashed, because the id of a job contains its key.
         return hash_text(self.id) if self.kind in ("receipt", "effect", "job") else None
 
+    @property
+    def job_origin(self) -> str:
+        """The ``origin`` of a job that this work enqueues, by which a timeline finds the job's cause."""
+        id = self.id if self.kind in ("receipt", "effect") else self.job_id
+        return "live" if id is None else f"{_CAUSED}{id}"
+
     def delayed_since_us(self, delay_us: int | None) -> int | None:
         """Return ``since_us`` for a job or effect that this work enqueues with a delay."""
         return None if self.since_us is None else self.since_us + max(0, delay_us or 0)
+
+
+_CAUSED: Final = "cause:"
+
+
+def parse_job_origin(origin: str) -> UUID | None:
+    """Return the id of the event, effect or job in a ``Cause.job_origin``, or ``None`` if it names none."""
+    return UUID(origin.removeprefix(_CAUSED)) if origin.startswith(_CAUSED) else None
 
 
 class _RunningWork(NamedTuple):

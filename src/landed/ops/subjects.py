@@ -1,0 +1,210 @@
+"""The timeline of a subject such as ``order/77``: all of its events, jobs and effects, in order.
+
+A step belongs to a subject if its key or its event names the subject. So does the work that such a step
+enqueued, and the work that enqueued it. A cause's other consequences do not, because one job may start the
+work of thousands of orders.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Sequence
+from dataclasses import dataclass
+from itertools import groupby, pairwise
+from typing import Final, NamedTuple
+from uuid import UUID
+
+from sqlalchemy import Connection, select
+
+from landed._internal.tenants import scoped
+from landed.db import markers
+from landed.db.connection import AppConnection
+from landed.db.key_values import read_installation_id
+from landed.db.tables import contracts, effect_causes, finished_tasks
+from landed.db.tables import tasks as task_rows
+from landed.db.types import hash_text
+from landed.effects.rules.contracts import idempotency_key
+from landed.effects.store.records import EFFECT
+from landed.inbox.receipts import RECEIPT
+from landed.ops.timeline import (
+    MANUAL_REVIEW,
+    SEARCH_MAX,
+    Timeline,
+    find_related,
+    load_timelines,
+    tenants_of,
+)
+from landed.worker.store import tasks
+from landed.worker.store.subscriptions import load_namings
+from landed.worker.store.tasks import all_tasks
+from landed.worker.transaction.sessions import parse_job_origin
+
+_CAUSE_DEPTH_MAX: Final = 5
+"""A job that enqueues its own next run has an endless chain of causes."""
+_CAUSE_KINDS: Final = (RECEIPT, EFFECT, "job")
+_UNFINISHED: Final = ("queued", "pending", "sending", "retry", "accepted", "unknown", "parked")
+_NOT_YET_US: Final = 2**63
+
+
+class Section(NamedTuple):
+    """The entries ``start`` to ``stop`` of a step, between which no other step did anything."""
+
+    step: int
+    """An index in ``SubjectTimeline.steps``."""
+    start: int
+    stop: int
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SubjectTimeline:
+    """Everything that is stored about a subject, without payloads."""
+
+    steps: Sequence[Timeline]
+    """In the order in which they started. Those that have not started come last."""
+    sections: Sequence[Section]
+    """The entries of all steps, in the order in which they happened."""
+    notes: Sequence[str]
+    """Sentences that say what is missing."""
+
+    @property
+    def status(self) -> str:
+        """``needs an operator``, ``is waiting``, or nothing. Only the application knows an order's state."""
+        if any(step.waits_for == MANUAL_REVIEW for step in self.steps):
+            return "needs an operator"
+        is_waiting = any(step.waits_for or step.state in _UNFINISHED for step in self.steps)
+        return "is waiting" if is_waiting else ""
+
+
+def load_subject(db: AppConnection, text: str) -> SubjectTimeline:
+    """Return the timeline of a subject, a key or an event's id. A step's own id selects only that step."""
+    search = StepSearch(db.conn, text)
+    timelines = {step.id: step for step in load_timelines(db, search.ids).values()}
+    steps = sorted(timelines.values(), key=lambda step: (_split(step)[0][0], step.id))
+    notes = []
+    if deleted := sorted(set(_find_deleted(db, text))):
+        notes.append(f"Retention or an erasure has deleted these steps: {', '.join(deleted)}.")
+    elif search.has_deleted_cause:
+        notes.append("Retention or an erasure has deleted an earlier part of this history.")
+    if len(search.ids) >= SEARCH_MAX:
+        notes.append(f"The search stopped at {SEARCH_MAX} matches. Pass a whole key or an id.")
+    return SubjectTimeline(steps=steps, sections=_interleave(steps), notes=notes)
+
+
+def describe_searches(conn: Connection) -> str:
+    """Return the sentences that say what can be searched for in this application."""
+    prefixes = {naming.about for naming in load_namings(conn).values() if naming.key_template}
+    forms = ", ".join(sorted({f"{prefix.removesuffix('_id')}/…" for prefix in prefixes}))
+    return (
+        f"Search for a subject ({forms or 'such as order/77'}), a provider's event id, an idempotency "
+        "key, or any id from a log line. A tenant is a prefix, as in acme:order/77. Payloads are not "
+        "searched. Finished work is deleted after the retention period."
+    )
+
+
+# --- Finding the steps
+
+
+class StepSearch:
+    """The ids of up to ``SEARCH_MAX`` steps of a subject, in ``ids``."""
+
+    def __init__(self, conn: Connection, text: str) -> None:
+        self._conn = conn
+        self.ids: list[UUID] = []
+        self.has_deleted_cause = False
+        matches = self._add([id for name in _spellings(text) for id in find_related(conn, name)])
+        if text.strip() in map(str, matches):
+            return
+        causes = consequences = matches
+        while consequences:
+            consequences = self._add(self._find_consequences(consequences))
+        for _ in range(_CAUSE_DEPTH_MAX):
+            causes = self._add(self._find_causes(causes)) if causes else []
+
+    def _add(self, ids: Collection[UUID]) -> list[UUID]:
+        """Add those that are new and fit, and return them."""
+        added = sorted(set(ids).difference(self.ids))[: SEARCH_MAX - len(self.ids)]
+        self.ids += added
+        return added
+
+    def _find_consequences(self, ids: Sequence[UUID]) -> list[UUID]:
+        jobs = select(*all_tasks.c["function", "key"]).where(all_tasks.c.task_id.in_(ids))
+        names = [*map(str, ids), *(f"{name}/{key}" for name, key in self._conn.execute(jobs))]
+        queries = [
+            select(effect_causes.c.effect_id).where(
+                effect_causes.c.cause_kind.in_(_CAUSE_KINDS), effect_causes.c.cause_id.in_(names)
+            )
+        ]
+        digests = list(map(hash_text, names))
+        for table in task_rows, finished_tasks:
+            queries.append(select(table.c.task_id).where(table.c.cause_digest.in_(digests)))
+        return [id for query in queries for id in self._conn.scalars(query.limit(SEARCH_MAX))]
+
+    def _find_causes(self, ids: Sequence[UUID]) -> Collection[UUID]:
+        origins = self._conn.scalars(select(all_tasks.c.origin).where(all_tasks.c.task_id.in_(ids)))
+        causes = set(filter(None, map(parse_job_origin, origins)))
+        links = select(*effect_causes.c["cause_kind", "cause_id", "function"]).where(
+            effect_causes.c.effect_id.in_(ids),
+            effect_causes.c.cause_kind.concat("").in_(_CAUSE_KINDS),  # not through its index
+        )
+        for kind, name, function in set(self._conn.execute(links.limit(SEARCH_MAX))):
+            if kind != "job":
+                causes.add(UUID(name))
+                continue
+            key = {"kind": kind, "function": function, "key": name.removeprefix(f"{function}/")}
+            job = select(all_tasks.c.task_id).where(tasks.has_key(all_tasks, key))
+            if job_id := self._conn.scalar(job):
+                causes.add(job_id)
+            else:
+                self.has_deleted_cause = True
+        stored = tenants_of(self._conn, causes)
+        self.has_deleted_cause |= len(stored) < len(causes)
+        return stored
+
+
+def _spellings(text: str) -> list[str]:
+    """Return ``order/77`` and ``order_id/77`` for either, because a parameter's name is the prefix."""
+    word, slash, key = text.strip().partition("/")
+    word = word.removesuffix("_id")
+    return [f"{word}/{key}", f"{word}_id/{key}"] if slash else [text]
+
+
+def _find_deleted(db: AppConnection, text: str) -> Iterator[str]:
+    """Yield the jobs and effects that have left a marker. A marker is a hash, so it needs the whole key."""
+    namings = load_namings(db.conn)
+    apis = db.conn.scalars(select(contracts.c.api).distinct()).all()
+    functions: dict[bytes, str] = {}
+    for spelling in _spellings(text):
+        prefix, _, key = spelling.partition("/")
+        tenant, _, word = prefix.rpartition(":")
+        for function, naming in namings.items():
+            if key and word in (naming.about, *naming.names):
+                job_key = scoped(key, tenant or None)
+                functions[tasks.marker_digest(db, "job", function, job_key)] = function
+                for api in apis:
+                    identity = idempotency_key(read_installation_id(db), api, function, key, tenant)
+                    functions[identity.bytes] = function
+    return (functions[digest] for digest in markers.find_all(db.conn, functions))
+
+
+# --- Ordering their entries
+
+
+def _split(step: Timeline) -> list[tuple[int, int, int]]:
+    """Return the time, start and stop of each run of a step's entries that stays together."""
+    lines = step.lines
+    starts = [index for index, line in enumerate(lines) if line.at_us and not line.is_attached]
+    times = [lines[index].at_us or 0 for index in starts] or [_NOT_YET_US]
+    bounds = pairwise([0, *starts[1:], len(lines)])
+    return [(at_us, start, stop) for at_us, (start, stop) in zip(times, bounds, strict=True)]
+
+
+def _interleave(steps: Sequence[Timeline]) -> list[Section]:
+    runs = sorted(
+        (at_us, Section(index, start, stop))
+        for index, step in enumerate(steps)
+        for at_us, start, stop in _split(step)
+    )
+    sections = []
+    for index, group in groupby((run for _, run in runs), key=lambda run: run.step):
+        adjacent = list(group)
+        sections.append(Section(index, adjacent[0].start, adjacent[-1].stop))
+    return sections
