@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import get_args
 
 from landed._internal.annotations import is_instance_of, resolve_annotation, signature_of
@@ -13,18 +13,21 @@ from landed._internal.errors import ConfigurationError
 
 @dataclass(frozen=True, slots=True)
 class Operator:
-    """A user who may open the dashboard, and see and change the work of all tenants.
+    """A user who may open the dashboard, which shows the work of all tenants.
 
     Return it from the ``auth`` function after you have checked the login. Any other result denies access.
 
     Attributes:
         name: Identifies the user in the audit log, such as an email address.
+        read_only: The user can search and read, as support staff need to. Every action, and every request
+            for a payload, gets a 403. Keys and error messages stay visible. It is a keyword argument.
 
     Raises:
         ValueError: ``name`` is blank or is not a string.
     """
 
     name: str
+    read_only: bool = field(default=False, kw_only=True)
 
     def __post_init__(self) -> None:
         name: object = self.name

@@ -171,6 +171,10 @@ _ACCESS_DENIED: Final = (
     "Access denied. Log in to the application as an operator, then reload this page. The function "
     "that is passed as auth= to install, init_app or landed.asgi decides who is an operator."
 )
+_READ_ONLY: Final = (
+    "You have read-only access, so you cannot change anything or view a payload. "
+    "In Django, that needs the permission landed.change_incident."
+)
 _DEV_DENIED: Final = "Access denied. Add the token from the server's console to this URL."
 _DEV_COOKIE: Final = "landed_dev_token"
 METHODS: Final = ("GET", "HEAD", "POST")
@@ -189,10 +193,13 @@ def is_static(path: str) -> bool:
     return path.startswith("static/") and path.endswith((".js", ".css", ".svg"))
 
 
-def _file_response(name: str) -> Response:
+def _file_response(name: str, *, is_read_only: bool = False) -> Response:
     if (file := static_file(name, shared_files())) is None:
         return PlainTextResponse("Not found.", 404)
-    return Response(file.data, media_type=file.kind)
+    data = file.data
+    if is_read_only:  # the page then hides its buttons
+        data = data.replace(b"</head>", b'<meta name="access" content="view"></head>', 1)
+    return Response(data, media_type=file.kind)
 
 
 class Dashboard:
@@ -293,21 +300,24 @@ class Dashboard:
         if is_dev:
             token = request.query_params.get("token") or request.cookies.get(_DEV_COOKIE)
         if token and secrets.compare_digest(token.encode(), dev_token().encode()):
-            response = await self._serve(request, path, "you")
+            response = await self._serve(request, path, Operator("you"))
             response.set_cookie(_DEV_COOKIE, token, httponly=True)
             return response
-        if (actor := await self._authenticate(request)) is not None:
-            return await self._serve(request, path, actor)
+        if (operator := await self._authenticate(request)) is not None:
+            return await self._serve(request, path, operator)
         if is_dev and path in self._pages:
             _LOG.warning("To open the dashboard, add ?token=%s to its URL.", dev_token())
         return PlainTextResponse(_DEV_DENIED if is_dev else _ACCESS_DENIED, 403)
 
-    async def _serve(self, request: Request, path: str, actor: str) -> Response:
+    async def _serve(self, request: Request, path: str, operator: Operator) -> Response:
+        # Only a POST acts or reveals, apart from the development page, which lists the bodies of events.
+        if operator.read_only and (request.method == "POST" or path in ("dev", "api/events")):
+            return JSONResponse({"title": _READ_ONLY}, 403)
         try:
             check_text("The path", path)
             if request.method == "POST":
-                return await self._post(request, path.split("/"), actor)
-            return await self._get(path, request.query_params, actor)
+                return await self._post(request, path.split("/"), operator.name)
+            return await self._get(path, request.query_params, operator)
         except InvalidRequestError as e:
             return JSONResponse({"title": str(e)}, 400)
         except StorageError as e:  # the page repeats an action with the same key
@@ -315,8 +325,9 @@ class Dashboard:
             problem = {"title": "The database failed or is locked. Try again."}
             return JSONResponse(problem, 503, headers={"Retry-After": "1"})
 
-    async def _get(self, path: str, query: Mapping[str, str], actor: str) -> Response:
+    async def _get(self, path: str, query: Mapping[str, str], operator: Operator) -> Response:
         """Handle a GET request for a page or the dashboard's API."""
+        actor = operator.name
         after = check_text("after", query.get("after", ""))
         match path.split("/"):
             case ["api", "incidents"]:
@@ -359,10 +370,11 @@ class Dashboard:
                 }
                 return JSONResponse({**await Events(self._intake).all(), **result})
             case ["api", "live"]:
-                live = Live(self._read, Events(self._intake) if self._runtime.is_dev else None)
+                has_events = self._runtime.is_dev and not operator.read_only
+                live = Live(self._read, Events(self._intake) if has_events else None)
                 return StreamingResponse(live.lines(), media_type="text/event-stream")
             case _:
-                return _file_response(self._pages.get(path, ""))
+                return _file_response(self._pages.get(path, ""), is_read_only=operator.read_only)
 
     async def _with_header(self, actor: str, read: Callable[[AppConnection], Json]) -> Response:
         """Return a page's data together with that of the header bar."""
@@ -534,7 +546,7 @@ class Dashboard:
             lambda db: work(IncidentList(db, self._devices))
         )
 
-    async def _authenticate(self, request: Request) -> str | None:
+    async def _authenticate(self, request: Request) -> Operator | None:
         if self._auth is None:
             return None
         if inspect.iscoroutinefunction(self._auth):
@@ -544,7 +556,7 @@ class Dashboard:
         if inspect.isawaitable(user):
             user = await user
         if isinstance(user, Operator):
-            return user.name
+            return user
         if user is not None:
             _LOG.warning(
                 "The dashboard denied access, because auth returned a %s. Return Operator(user.email) "

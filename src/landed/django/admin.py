@@ -8,7 +8,7 @@ from typing import Any, Final
 from django.conf import settings
 from django.contrib import admin
 from django.core.exceptions import PermissionDenied
-from django.http import Http404, HttpRequest, HttpResponse, JsonResponse
+from django.http import Http404, HttpRequest, HttpResponse
 from django.http.request import HttpHeaders
 from django.middleware.csrf import get_token
 from django.template.response import TemplateResponse
@@ -64,9 +64,7 @@ class IncidentAdmin(admin.ModelAdmin):  # type: ignore[misc]
         """Serve the dashboard's page, its static files and its API."""
         if not self.has_view_permission(request):
             raise PermissionDenied
-        if request.method not in ("GET", "HEAD") and not self.has_change_permission(request):
-            title = "You need the permission landed.change_incident."
-            return JsonResponse({"title": title}, status=403)
+        is_read_only = not self.has_change_permission(request)
         dashboards = _with_dashboard()
         if int(number) >= len(dashboards):
             raise Http404(f"There is no Landed application number {number}.")
@@ -76,12 +74,12 @@ class IncidentAdmin(admin.ModelAdmin):  # type: ignore[misc]
         result = sync.respond(
             dashboards[int(number)].intake,
             sync.HttpRequest(request.method, rest, query, headers, request.read),
-            actor=lambda: Operator(str(request.user.get_username())),
+            actor=lambda: Operator(str(request.user.get_username()), read_only=is_read_only),
             only="dashboard",
         )
         response = HttpResponse(result.body, status=result.status_code, headers=result.headers)
         if response["Content-Type"].startswith("text/html"):
-            _embed(request, response, can_change=self.has_change_permission(request))
+            _embed(request, response)
         if request.method == "GET":  # payloads, which must stay as they are, come from a POST
             response.content = _COMMAND.sub(_for_manage_py, response.content)
         return response
@@ -96,11 +94,10 @@ def _for_manage_py(command: re.Match[bytes]) -> bytes:
     return b"manage.py " + re.sub(rb" (--app )?MODULE:APP", b"", command[0])
 
 
-def _embed(request: HttpRequest, response: HttpResponse, *, can_change: bool) -> None:
-    """Add the CSRF token and the permission to a page, and allow it in the admin's iframe."""
+def _embed(request: HttpRequest, response: HttpResponse) -> None:
+    """Add the CSRF token to a page, and allow it in the admin's iframe."""
     tag = format_html(
-        '<meta name="access" content="{}"><meta name="csrf-token" data-header="{}" content="{}"></head>',
-        "change" if can_change else "view",
+        '<meta name="csrf-token" data-header="{}" content="{}"></head>',
         HttpHeaders.parse_header_name(settings.CSRF_HEADER_NAME),
         get_token(request),
     )

@@ -237,6 +237,7 @@ $("drawer").addEventListener("click", ({ target }) => { if (target === $("drawer
 
 // --- Start
 
+if (isViewOnly) $("pause-link").remove();
 addEventListener("popstate", () => {
   if (shownQuery !== location.search) restart();
   openItem();
