@@ -376,7 +376,8 @@ class Landed:
 
         Args:
             function: A ``def`` or ``async def`` that takes the incident as a dict, in the format of
-                ``landed incidents list --json``.
+                ``landed incidents list --json``. Its ``summary`` also names the function, the provider
+                and the status.
         """
         self._resources.add_incident_hook(function)
         return function

@@ -164,7 +164,7 @@ class Receiver:
             headers: All values of each header, by lower-case name.
             body: The raw request body.
         """
-        with span("landed.receive", endpoint=endpoint) as update_span:
+        with span(self._name_span(endpoint), endpoint=endpoint) as update_span:
             admitted = await self._admit(endpoint, headers, body)
             if isinstance(admitted, RejectedDelivery):
                 _trace_response(update_span, admitted)
@@ -260,7 +260,7 @@ class Receiver:
         """
         context = self._app_context
         verifier = self.verifier() if conn is None else self._verifier_without_writes()
-        with span("landed.receive", endpoint=endpoint) as update_span:
+        with span(self._name_span(endpoint), endpoint=endpoint) as update_span:
             admitted = verifier.admit(Delivery(headers=headers, body=body), endpoint)
             response: DeliveryResponse
             if isinstance(admitted, RejectedDelivery):
@@ -305,6 +305,11 @@ class Receiver:
         The timestamp in a webhook's signature is checked against this time.
         """
         return self._app_context.wall_us()
+
+    def _name_span(self, endpoint: str) -> str:
+        # A stranger chooses the path, and tracing backends need a bounded set of names.
+        is_known = endpoint in sources_of(self.registry)
+        return f"landed.receive {endpoint}" if is_known else "landed.receive"
 
     def reject(self, rejected: RejectedDelivery, source: str | None = None) -> RejectedDelivery:
         """Add a rejected request to the rejection statistics, and return the rejection unchanged.

@@ -270,6 +270,7 @@ class Activity:
     def counts(self) -> dict[str, int]:
         """Return the numbers of unfinished items by state. Each stops at ``COUNT_MAX``.
 
+        ``needs_operator`` counts the subjects of open incidents, whatever their kind and state.
         If that many are retrying, more may be waiting than were counted.
         """
 
@@ -295,7 +296,18 @@ class Activity:
             .subquery()
         )
         is_waiting = queued.c.last_error.is_(None), queued.c.task_id.not_in(self._running)
+        members = (
+            select(*incidents.c["subject_id", "state"])
+            .where(IS_OPEN)
+            .order_by(incidents.c.opened_at.desc())
+            .limit(COUNT_MAX)
+            .subquery()
+        )
+        undecided = select(func.count(members.c.subject_id.distinct())).where(
+            members.c.state == "open"
+        )
         queries = {
+            "needs_operator": undecided.scalar_subquery(),
             "running": count_effects("sending") + len(self._running),
             "waiting": count_effects("pending") + count(queued, *is_waiting),
             "retrying": count_effects("retry")

@@ -230,7 +230,8 @@ class Publisher(QueueRunner[claims.Claim]):
         """Return the sink's result, and the traceback if it raised."""
         trace = None
         attributes = {"queue": self.queue, "message": row.key, "type": row.type}
-        with continue_trace(row.traceparent, "landed.publish", **attributes) as update_span:
+        name = f"landed.publish {row.function}"
+        with continue_trace(row.traceparent, name, **attributes) as update_span:
             try:
                 async with asyncio.timeout(self._settings.timeout_s):
                     result = await self._sink.send(self._to_message(row))

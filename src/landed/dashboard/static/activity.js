@@ -79,12 +79,18 @@ async function refresh(isNewFilter = false) {
     return;
   }
   drawFilters(data);
-  redraw($("tiles"), Object.entries(data.counts).map(([name, number]) => h("li", {},
-    filterLink({ state: name }, { class: number ? name : null, "data-focus": name }, state(name), h("b", {}, count(number, name === "waiting" && data.counts.retrying >= data.count_max ? 0 : data.count_max))))));
+  redraw($("tiles"), Object.keys(data.counts).map((name) => h("li", {}, tile(name, data))));
   const { kind, function: name, tenant } = filters();
   const scope = name ?? (kind === "event" ? "Handlers and done callbacks" : kind ? `${KINDS[kind]}s` : "All functions");
   drawChart($("chart"), data.chart, tenant ? `${scope}, all tenants` : scope, (since, until) => go({ ...filters(), before: "", since: since.toISOString(), until: until.toISOString() }));
   if (isNewFilter) announce(`${many(items.length, "item")}${data.next ? " on this page" : ""}.`);
+}
+
+function tile(name, { counts, count_max: max }) {
+  const attributes = { class: counts[name] ? name : null, "data-focus": name };
+  const number = h("b", {}, count(counts[name], name === "waiting" && counts.retrying >= max ? 0 : max));
+  if (name === "needs_operator") return h("a", { href: "./", ...attributes }, state("failed", "Need an operator"), number);
+  return filterLink({ state: name }, attributes, state(name), number);
 }
 
 function drawItems(data) {

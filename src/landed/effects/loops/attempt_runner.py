@@ -48,6 +48,7 @@ from landed.effects.rules.states import (
     Method,
     NotExecuted,
     NotSent,
+    RejectedByApi,
     Success,
 )
 from landed.effects.rules.transitions import is_unknown_outcome
@@ -284,6 +285,8 @@ class AttemptRunner:
             endpoint_digest = attempt.endpoint.compute_digest()
             request = attempt.endpoint.describe()
             write_digest = attempt.endpoint.digest_write()
+        elif isinstance(outcome, RejectedByApi):
+            request = attempt.endpoint.describe()
         delays = delays_of(self._worker_context, begun.effect)
         return FinishedAttempt(
             begun.effect,
@@ -536,7 +539,7 @@ def _trace_attempt(begun: BegunAttempt) -> AbstractContextManager[SpanUpdater]:
     effect = begun.effect
     return continue_trace(
         effect.traceparent,
-        "landed.attempt",
+        f"landed.attempt {effect.function}",
         effect=effect.effect_id,
         key=f"{effect.function}/{effect.effect_key}",
         api=effect.api,

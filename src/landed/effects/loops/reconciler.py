@@ -230,7 +230,9 @@ class Reconciler(ApiLoop[claims.Claim]):
             await self._rate.wait_for_call()
         effect = unresolved.effect
         try:
-            with continue_trace(effect.traceparent, "landed.lookup", effect=effect.effect_id):
+            with continue_trace(
+                effect.traceparent, f"landed.lookup {effect.function}", effect=effect.effect_id
+            ):
                 async with asyncio.timeout(to_seconds(unresolved.contract.timeout)):
                     return sanitize(await run(effect, unresolved.contract))
         except TimeoutError:

@@ -523,7 +523,7 @@ class FinishedAttempt(Struct, frozen=True, gc=False):
     endpoint_digest: bytes | None = None
     """The digest of the write's endpoint, if its outcome is unknown."""
     request: str | None = None
-    """The write's method and masked URL, if its outcome is unknown."""
+    """The write's method and masked URL, if it was rejected or its outcome is unknown."""
     write_digest: bytes | None = None
     """The digest of the whole write, if its outcome is unknown. It takes the place of a response's."""
 

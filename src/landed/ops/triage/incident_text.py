@@ -147,9 +147,14 @@ _FUNCTION_ERROR: Final = (
 )
 _HELD: Final = (
     " Your code does not expect status {status}, so this may be a bug, and `done` has not run. "
-    "Accept reports the failure to your application. If this refusal is routine, add "
-    "fail_on={status} to the effect."
+    "First check {suspects}. If you find a mistake, deploy a fix and retry.{next} "
+    "Otherwise Accept reports the failure to your application. Add fail_on={status} to the effect only "
+    "if a correct request can get this refusal."
 )
+_SUSPECTS: Final = {
+    404: "the request's path, the base URL and the account of your API key",
+    405: "the request's method and path",
+}
 _OWN_ERROR: Final = "The function raised an error that looks like a bug. Deploy a fix. "
 _SEE_EXCEPTION: Final = " For the provider's reason, read the exception in `landed explain {id}`."
 """The exception is not on the card, because it may quote a payload, and viewing a timeline is audited."""
@@ -747,7 +752,11 @@ class Subjects:
             words["next_many"] = _ALL_WAIT if effect.awaits_operator else _ALL_CONTINUE
         if kind == "unknown_outcome" and effect.reason == EffectReason.OWN_ERROR:
             words["cause"] = _OWN_ERROR
-        error = _error_json(self._errors.get(effect.effect_id))
+        attempt = self._attempts.get((effect.effect_id, effect.attempt_no))
+        words["status_code"] = _status_of(attempt)
+        # It is part of the error, because the card of a group has no details.
+        request = _mask_request(effect, attempt) if kind == "rejected" else None
+        error = _error_json(self._errors.get(effect.effect_id), request)
         is_sent = kind == "unknown_outcome" and effect.reason != EffectReason.ENQUEUED_AGAIN
         request_rows = self._identify_request(effect) if is_sent else []
         if kind == "unknown_outcome" and effect.history.is_halted:
@@ -761,8 +770,11 @@ class Subjects:
             kind = "lost_retry"
             words["next"] = " Retry treats the outcome as unknown, and sends only if that is safe."
         elif effect.is_held:
-            words["next"] = _HELD.format(status=effect.status_code) + words.get("next", "")
-        attempt = self._attempts.get((effect.effect_id, effect.attempt_no))
+            words["next"] = _HELD.format(
+                status=effect.status_code,
+                suspects=_SUSPECTS.get(effect.status_code or 0, "what the function sends"),
+                next=words.get("next", ""),
+            )
         if attempt and attempt.has_traceback and attempt.response_code and not attempt.error:
             words["next"] = words.get("next", "") + _SEE_EXCEPTION.format(id=effect.effect_id)
         if effect.reason in _RESTORE_REASONS or kind in ("lost_retry", "unknown_after_restore"):
@@ -801,9 +813,7 @@ class Subjects:
         number = effect.first_unknown_attempt or effect.attempt_no
         if attempt := self._attempts.get((effect.effect_id, number)):
             at = datetime.fromtimestamp(attempt.started_at // 1_000_000, UTC)
-            if attempt.request:
-                arguments = if_readable(effect.payload)
-                request = mask_arguments(attempt.request, arguments, effect.effect_key or "")
+            if request := _mask_request(effect, attempt):
                 rows.append(("Request", request))
             rows.append(("Attempt began", f"{at:%Y-%m-%d %H:%M:%S} UTC"))
         return [*rows, ("Idempotency key", str(effect.sent_key))]
@@ -946,6 +956,18 @@ def _attempt_rows(conn: Connection, ids: Sequence[UUID]) -> Sequence[Row[Any]]:
     query: Select[Any] = select(*columns, attempts.c.traceback.is_not(None).label("has_traceback"))
     query = query.where(attempts.c.task_id.in_(ids)).order_by(attempts.c.attempt_no)
     return conn.execute(query).all() if ids else ()
+
+
+def _mask_request(effect: EffectView, attempt: Row[Any] | None) -> str | None:
+    """Return the method and path of an attempt's write without the effect's arguments, if they are stored."""
+    if attempt is None or not attempt.request:
+        return None
+    return mask_arguments(attempt.request, if_readable(effect.payload), effect.effect_key or "")
+
+
+def _status_of(attempt: Row[Any] | None) -> int | None:
+    code = attempt and attempt.response_code
+    return int(code) if isinstance(code, str) and code.isdecimal() else None
 
 
 def _describe_failure(attempt: Row[Any]) -> str | None:

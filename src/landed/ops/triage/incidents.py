@@ -383,6 +383,8 @@ def format_incident(
         "version": now_us,
         "subject": subject.about if count == 1 else f"{count:,} {many}",
         "function": subject.words.get("function"),
+        "provider": subject.words.get("api") or subject.words.get("source") or None,
+        "status_code": subject.words.get("status_code"),
         "tenant": subject.tenant if count == 1 else None,
         "since": format_iso_time(since),
         "count": count,

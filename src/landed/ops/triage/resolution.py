@@ -695,6 +695,13 @@ class _Resolver:
 # --- The ``on_incident`` hook
 
 
+def _name_cause(entry: Json) -> str:
+    """Return the end of an alert's summary, such as `` (refund, Stripe, status 404)``. A pager shows no card."""
+    status = entry["status_code"] and f"status {entry['status_code']}"
+    names = [name for name in (entry["function"], entry["provider"], status) if name]
+    return f" ({', '.join(names)})" if names else ""
+
+
 class IncidentHook:
     """An alert sink that calls the application's ``on_incident`` function.
 
@@ -718,6 +725,7 @@ class IncidentHook:
             return incident_list.find_open(alert["subject"].partition("/")[2])
 
         for entry in await self._runtime.database.read(find_incidents):
+            entry["summary"] += _name_cause(entry)
             entry["timeline"] = None  # its tracebacks may quote a payload, so viewing it is audited
             if entry["kind"] == unknown_requests.KIND:  # a caller may be personal data
                 entry["details"] = []

@@ -72,7 +72,8 @@ def merge_calls(
 def _trace_call(
     handler: Handler, call: HandlerCall, trace: str | None
 ) -> AbstractContextManager[SpanUpdater]:
-    return continue_trace(trace, "landed.handle", handler=handler.name, **call.span)
+    name = f"landed.handle {handler.function_name}"
+    return continue_trace(trace, name, handler=handler.name, **call.span)
 
 
 class LoadedTask(Struct, frozen=True):
@@ -115,4 +116,5 @@ class LoadedTask(Struct, frozen=True):
         if self.handler.limits.batch is None:
             return _trace_call(self.handler, self.call, self.row.traceparent)
         traces = (task.row.traceparent for task in batch)
-        return link_traces(traces, "landed.batch", handler=self.handler.name, size=len(batch))
+        name = f"landed.batch {self.handler.function_name}"
+        return link_traces(traces, name, handler=self.handler.name, size=len(batch))
