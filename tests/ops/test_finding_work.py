@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+import re
 from contextlib import nullcontext
 from types import SimpleNamespace
 
@@ -31,7 +32,7 @@ def cli(app_db, capsys):
 
 
 def headings(output: str) -> set[str]:
-    return {line for line in output.splitlines() if not line.startswith(" ")}
+    return {line for line in output.splitlines() if re.match(r"\w+ \(", line)}
 
 
 def add_job(shop, name, key):

@@ -70,7 +70,10 @@ class SubjectTimeline:
         """``needs an operator``, ``is waiting``, or nothing. Only the application knows an order's state."""
         if any(step.waits_for == MANUAL_REVIEW for step in self.steps):
             return "needs an operator"
-        is_waiting = any(step.waits_for or step.state in _UNFINISHED for step in self.steps)
+        is_waiting = any(
+            step.waits_for or (step.kind != RECEIPT and step.state in _UNFINISHED)
+            for step in self.steps
+        )
         return "is waiting" if is_waiting else ""
 
 
@@ -134,8 +137,10 @@ class StepSearch:
             )
         ]
         digests = list(map(hash_text, names))
-        for table in task_rows, finished_tasks:
-            queries.append(select(table.c.task_id).where(table.c.cause_digest.in_(digests)))
+        queries += [
+            select(table.c.task_id).where(table.c.cause_digest.in_(digests))
+            for table in (task_rows, finished_tasks)
+        ]
         return [id for query in queries for id in self._conn.scalars(query.limit(SEARCH_MAX))]
 
     def _find_causes(self, ids: Sequence[UUID]) -> Collection[UUID]:

@@ -67,15 +67,15 @@ async def test_a_batch_links_to_the_trace_of_each_task_and_its_cause_continues_t
                 reserve.later(db, order)
         await app.work()
     by_name = {span.name: span for span in spans.get_finished_spans()}
-    linked = {link.context.span_id for link in by_name["landed.batch"].links}
+    linked = {link.context.span_id for link in by_name["landed.batch reserve"].links}
     assert linked == {by_name[name].context.span_id for name in ("order1", "order2")}
     assert ancestries(spans)[1:] == [
         "order1",
-        "order1 > handle",
-        "order1 > handle > publish",
+        "order1 > handle reserve",
+        "order1 > handle reserve > publish stock",
         "order2",
-        "order2 > handle",
-        "order2 > handle > handle",
+        "order2 > handle reserve",
+        "order2 > handle reserve > handle pack",
     ]
 
 
@@ -105,19 +105,21 @@ async def test_work_done_by_a_separate_worker_joins_the_trace_of_the_request_tha
         await worker.worker().run_until_idle()
     await worker.close()
 
+    received = " > receive stripe"
+    handled = f"{received} > handle stripe.paid"
     steps = [
         "",
-        " > receive",
-        " > receive > handle",
-        " > receive > handle > attempt",
-        " > receive > handle > handle",
+        received,
+        handled,
+        f"{handled} > attempt charge",
+        f"{handled} > handle charge.charged",
     ]
     assert ancestries(spans) == [
         "checkout",
-        "checkout > handle",
-        "checkout > handle > publish",
+        "checkout > handle pack",
+        "checkout > handle pack > publish orders",
         *(f"hook{order}{step}" for order in (1, 2, 3) for step in steps),
-        "landed.publish",
+        "landed.publish orders",
         "startup",
     ]
 

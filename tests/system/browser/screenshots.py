@@ -20,7 +20,7 @@ from landed import Landed, Operator
 from landed.fastapi import install
 from tests.support import serving
 from tests.support.sqlite import wal_url
-from tests.system.browser import accounts
+from tests.system.browser import accounts, marketplace
 from tests.system.browser.bookshop import Bookshop, served
 from tests.system.browser.conftest import BROWSER, FLAGS
 from tests.system.log.accounts_process import Process
@@ -119,6 +119,20 @@ def shoot_aggregate(page: Page, folder: Path) -> None:
         save(page, "aggregate")
 
 
+def shoot_marketplace(page: Page, folder: Path) -> None:
+    with marketplace.served(folder) as url:
+        for name, who, path, ready in (
+            ("timeline", "ann", "?find=order/3", ".steps"),
+            ("read-only", "sam", "?find=order/4", ".steps"),
+            ("held-rejection", "ann", "", "article"),
+        ):
+            page.set_extra_http_headers({"x-staff": f"{who}@example.org"})
+            page.set_viewport_size({"width": 1200, "height": 560})
+            page.goto(url + path)
+            page.wait_for_selector(ready)
+            save(page, name, is_full_page=True)
+
+
 def shoot_demo(page: Page, folder: Path) -> None:
     ready = "demo ready at http://127.0.0.1:"
     with Process(module="demo", ready=ready, cwd=folder, LANDED_DEMO_PORT="0") as demo:
@@ -139,7 +153,13 @@ def main() -> None:
         sync_playwright() as playwright,
     ):
         browser = playwright.chromium.launch(executable_path=BROWSER, args=FLAGS)
-        for shoot in shoot_dashboard, shoot_unknown_requests, shoot_aggregate, shoot_demo:
+        for shoot in (
+            shoot_dashboard,
+            shoot_unknown_requests,
+            shoot_aggregate,
+            shoot_marketplace,
+            shoot_demo,
+        ):
             with browser.new_page(
                 viewport={"width": 1200, "height": 1060},
                 extra_http_headers={"x-staff": "ann@example.org"},

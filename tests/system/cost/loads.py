@@ -125,6 +125,13 @@ def add_history(shop: Shop, count: int) -> None:
         shop.command("incidents", "resolve", "order/discarded/1", "discard", "--reason", "obsolete")
 
 
+def add_siblings(shop: Shop, count: int) -> None:
+    """One event has enqueued the work of many orders."""
+    shop.deliver("orders.imported", "import")
+    with copying(shop, count, cause_id="cause_id"):
+        shop.drain()
+
+
 def add_due(shop: Shop, count: int) -> None:
     with copying(shop, count):
         _enqueue_each_kind(shop)
@@ -226,6 +233,7 @@ def add_long_aggregate(shop: Shop, count: int) -> None:
 
 LOADS: dict[str, Callable[[Shop, int], None]] = {
     "history": add_history,
+    "siblings": add_siblings,
     "due": add_due,
     "delayed": add_delayed,
     "retrying": add_retrying,

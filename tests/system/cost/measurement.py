@@ -34,6 +34,7 @@ _LIMITS = (
     "db.statements._PAGE",
     "ops.data.retention.BATCH",
     "ops.activity.COUNT_MAX",
+    "ops.timeline._CAUSED_MAX",
     "ops.monitoring.stats.DEPTH_MAX",
     "ops.triage.unknown_requests._COMPARED_MAX",
     "ops.triage.incidents._NAMED_MAX",

@@ -40,6 +40,7 @@ ROUTES: dict[str, object] = {
     "GET api/activity/{job}": None,
     "GET api/workers": None,
     "GET api/find?q={tenant}order/77": None,
+    "GET api/find?q={tenant}order/imported": None,
     "GET api/find?q={event}": None,
     "GET api/find?q={tenant}part/7": None,
     "GET api/aggregates?q={tenant}account/42": None,

@@ -141,6 +141,12 @@ class Release:
         def returned(event: ReceivedEvent, db: Session) -> None:
             self.ran.append("returned")
 
+        @stripe.on("orders.imported")
+        def imported(event: ReceivedEvent, db: Session) -> None:
+            self.ship.later(db, "imported")
+            self.charge.later(db, "imported")
+            self.stock.publish(db, "imported", {})
+
         @strict.on("order.changed", backoff=HOUR)
         def changed(event: ReceivedEvent, db: Session) -> None:
             raise LookupError

@@ -1,0 +1,165 @@
+"""A subject's timeline has its steps in order, and none of another subject."""
+
+import random
+import re
+from contextlib import nullcontext
+
+import httpx
+import pytest
+from sqlalchemy.orm import Session
+
+from landed import Landed, Tenants
+from landed.ops.data import retention
+from tests.ops.test_finding_work import cli  # noqa: F401  # a fixture
+from tests.support.databases import on_sqlite
+from tests.support.sample_app import SampleApp
+
+DATABASES = ["sqlite", "postgres"]
+# ruff: noqa: F811
+
+
+async def find(app, text):
+    return (await app.http("GET", "/api/find", params={"q": text})).json()
+
+
+def list_sections(page):
+    return [page["found"][section["step"]]["name"] for section in page["sections"]]
+
+
+def add_step(app, name, kind, key, then=lambda db, order: None, on_run=lambda name, order: None):
+    """Register a job or an effect. ``then`` enqueues its successor."""
+    if kind == "job":
+
+        @app.landed.job(name=name, key=key and "{order_id}")
+        def job(db: Session, order_id: int) -> None:
+            on_run(name, order_id)
+            then(db, order_id)
+
+        return job
+
+    @app.landed.effect(app.api, name=name, key=key and "{order}")
+    def effect(api, order: int):
+        on_run(name, order)
+        return api.post(f"/{name}")
+
+    @effect.done
+    def finish(result, db: Session) -> None:
+        then(db, result.arguments["order"])
+
+    return effect
+
+
+def on_paid(app, step):
+    @app.stripe.on("paid")
+    def paid(event, db: Session) -> None:
+        for order in event.object["orders"]:
+            step.later(db, order)
+
+
+@pytest.mark.parametrize(
+    "seed", [0, *(pytest.param(n, marks=pytest.mark.slow) for n in range(1, 8))]
+)
+async def test_one_key_finds_a_generated_chain_in_order(app_db, cli, seed):
+    """One event starts the chain for two orders, and only one step of it has a key."""
+    rng, app, ran = random.Random(seed), SampleApp(app_db), []
+    names = rng.sample("abcde", 5)
+    keyed = names[(seed + 2) % 5]
+    step = None
+    for name in names:
+        successor = {"then": step.later} if step else {}
+        kind = rng.choice(["job", "effect"])
+        step = add_step(
+            app,
+            name,
+            kind,
+            name == keyed or None,
+            **successor,
+            on_run=lambda *call: ran.append(call),
+        )
+    on_paid(app, step)
+    async with app:
+        await app.deliver("paid", {"orders": [1, 2]})
+        await app.work()
+        page = await find(app, "order/1")
+    happened = ["paid", *(name for name, order in ran if order == 1)]
+    assert len(happened) == 6
+    assert list_sections(page) == happened
+    assert (page["status"], page["notes"]) == ("", [])
+    assert re.findall(r"(?m)^(\w+) \(", await cli("explain order/1")) == happened
+
+
+async def test_a_timer_and_an_operators_decision_appear_when_they_happen(app_db, cli):
+    app = SampleApp(app_db)
+    app.responses = lambda _: httpx.Response(404)
+    expire, charge = add_step(app, "expire", "job", True), add_step(app, "charge", "effect", True)
+    on_paid(app, add_step(app, "ship", "job", True))
+    async with app:
+        app.enqueue(expire.options(after=900), 1)
+        app.enqueue(charge, 1)
+        await app.work()
+        await app.deliver("paid", {"orders": [1]})
+        await app.work()
+        assert (await find(app, "order/1"))["status"] == "needs an operator"
+        await app.resolve(*await app.incidents(), "accept")
+        page = await find(app, "order/1")
+        assert page["status"] == "is waiting"
+        assert list_sections(page) == ["charge", "paid", "ship", "charge", "expire"]
+        await app.retry()
+        page = await find(app, "order/1")
+        assert (page["status"], list_sections(page)[-1]) == ("", "expire")
+    output = await cli("explain order/1")
+    later = output.partition("Continued: charge (order/1)")[2].partition("expire (")[0]
+    assert later.index("An operator accepted") < later.index("Its done function ran")
+
+
+def delete_finished(app):
+    position = retention.SweepPosition()
+    while position is not None:
+        _, position = app.landed.runtime.database.transact_sync(
+            lambda db, at=position: retention.sweep(
+                db, retention.RetentionPolicy(age_us=-(10**6)), at
+            )
+        )
+
+
+@pytest.mark.parametrize("tenant", [None, "acme"])
+async def test_it_names_the_steps_that_retention_has_deleted(app_db, cli, tenant):
+    app = SampleApp(app_db)
+    tenants = Tenants(current=lambda: tenant, activate=nullcontext) if tenant else None
+    app.landed = Landed("tests", app.sessions, tenants=tenants)
+    subject = "acme:order/1" if tenant else "order/1"
+    charge = add_step(app, "charge", "effect", True, add_step(app, "ship", "job", True).later)
+    refund = add_step(app, "refund", "effect", True)
+    async with app:
+        app.enqueue(charge, 1)
+        await app.work()
+        delete_finished(app)
+        assert "has deleted these steps: charge, ship." in await cli(f"explain {subject}")
+        app.enqueue(refund, 1)
+        page = await find(app, subject)
+        assert (await find(app, subject + "0"))["notes"] == []
+    assert list_sections(page) == ["refund"]
+    assert page["notes"] == ["Retention or an erasure has deleted these steps: charge, ship."]
+
+
+@on_sqlite
+async def test_it_says_that_the_event_behind_a_step_was_deleted(app_db):
+    app = SampleApp(app_db)
+    on_paid(app, add_step(app, "remind", "job", True).options(after=900))
+    async with app:
+        await app.deliver("paid", {"orders": [1]})
+        await app.work()
+        delete_finished(app)
+        assert "an earlier part" in (await find(app, "order/1"))["notes"][0]
+
+
+@on_sqlite
+async def test_an_unknown_subject_shows_what_can_be_searched_for(app_db, cli):
+    app = SampleApp(app_db)
+    add_step(app, "ship", "job", True)
+    add_step(app, "mail", "job", None)
+    async with app:
+        assert "a subject (order/…)," in (await find(app, "purchase/1"))["hint"]
+    assert "Nothing matches purchase/1. Search for a subject (order/…)" in await cli(
+        "explain purchase/1"
+    )
