@@ -169,10 +169,17 @@ def resolve_name(
     return text if "refwarn" not in node or is_type_argument else None
 
 
+def write_llms_txt(app: Sphinx, _error: Exception | None) -> None:
+    """Serve the one page as Markdown for coding assistants (llmstxt.org), with links to the site's pages."""
+    page = (app.srcdir / "one-page.md").read_text("utf-8")
+    (app.outdir / "llms.txt").write_text(re.sub(r"\.md(?=[#)])", ".html", page), "utf-8")
+
+
 def setup(app: Sphinx) -> None:
     app.setup_extension("tools.docs.links")
     app.add_directive_to_domain("py", "method", Method, override=True)
     app.connect("builder-inited", restore_defining_modules)
+    app.connect("build-finished", write_llms_txt)
     app.connect("source-read", expand_markers)
     app.connect("autodoc-process-signature", choose_signature)
     app.connect("autodoc-process-docstring", adapt_docstring)

@@ -67,6 +67,14 @@ def test_the_docs_site_documents_every_public_python_name_and_cli_command() -> N
     assert [] == [command for command in commands if command.replace(" ", "-") not in cli]
 
 
+def test_the_site_serves_the_one_page_as_llms_txt() -> None:
+    text = read(SITE / "llms.txt")
+    assert text.startswith("# Landed on one page")
+    links = re.findall(r"\]\(([^)#]+)", text)
+    assert links
+    assert [link for link in links if not (SITE / link).is_file()] == []
+
+
 def test_the_built_docs_site_contains_no_unrendered_markup() -> None:
     left = re.compile(
         r"``|:(?:class|meth|func|doc|param)\b:?`|\{py:|<!-- (?:generated|include):|\[![A-Z]+\]"
