@@ -187,10 +187,12 @@ class World:
 
     def _refuse_before_the_key(self, sent: Fact) -> httpx.Response:
         """Respond as a proxy without a route does, or a provider that is still busy with the key."""
-        if sent.key not in self._responses:
-            return httpx.Response(
-                503
-            )  # such a response to a first request would be a real rejection
+        # To a first request, such a response would be a real rejection. So it is after an operator's retry.
+        is_retried = self._history.find("retried", sent.work) and not self._history.find(
+            "executed", sent.work
+        )
+        if sent.key not in self._responses or is_retried:
+            return httpx.Response(503)
         if sent.fault == "proxy":
             return httpx.Response(404, json={})
         return httpx.Response(409, json={"code": "key_in_use"})
