@@ -147,8 +147,8 @@ _FUNCTION_ERROR: Final = (
 )
 _HELD: Final = (
     " Your code does not expect status {status}, so this may be a bug, and `done` has not run. "
-    "First check {suspects}. If you find a mistake, deploy a fix and retry.{next} "
-    "Otherwise Accept reports the failure to your application. Add fail_on={status} to the effect only "
+    "First check {suspects}, and deploy a fix if you find a mistake.{next} "
+    "Accept reports the failure to your application. Add fail_on={status} to the effect only "
     "if a correct request can get this refusal."
 )
 _SUSPECTS: Final = {

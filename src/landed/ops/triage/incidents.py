@@ -44,6 +44,7 @@ from landed.inbox.receipts import RECEIPT
 from landed.ops.audit import details_of
 from landed.ops.subjects import describe_searches, load_subject
 from landed.ops.timeline import (
+    MANUAL_REVIEW,
     TimelineEntry,
     find_caused_tasks,
     find_related,
@@ -603,7 +604,7 @@ class IncidentList:
                 "name": step.name,
                 "event": str(step.id) if step.kind == RECEIPT else None,
                 "timeline": format_timeline(step.lines, self.now_us),
-                "waits_for": step.waits_for,
+                "waits_for": step.waits_for.replace(MANUAL_REVIEW, "an operator decides"),
                 "incident": entries[causes[step.id]] if step.id in causes else None,
             }
             for step in subject.steps
