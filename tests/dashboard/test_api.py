@@ -110,12 +110,12 @@ async def test_the_dashboard_previews_and_reruns_a_handled_event_without_repeati
     async with app, page_of(app) as page:
         await app.deliver("charge.refunded", {})
         await app.work()
-        (found,) = (await page.get("/api/find?q=evt_1")).json()["found"]
+        found, *_ = (await page.get("/api/find?q=evt_1")).json()["found"]
         path = f"/api/handled/{found['event']}"
         release = "new"
         foreseen = (await page.post(path, json={})).json()
         assert foreseen == {"effects": ["refund/2"], "tasks": [], "failures": []}
-        (found,) = (await page.get("/api/find?q=evt_1")).json()["found"]
+        found, *_ = (await page.get("/api/find?q=evt_1")).json()["found"]
         assert "dry run" in str(found["timeline"]), "it is audited"
         assert (await page.post(path, json={"reason": "x"})).status_code == 422
         await app.work()

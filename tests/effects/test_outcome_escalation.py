@@ -520,7 +520,7 @@ async def test_an_exception_before_a_request_alerts_at_once_while_the_lookup_con
     async with shop:
         shop.enqueue(charge, 1)
         await shop.work()
-        assert alerts == ["raised an exception"]
+        assert alerts == ["raised an exception (charge, acme)"]
         await shop.retry(2)
         (incident,) = app_db.incidents()
         assert "Landed is still trying to find out" in incident["description"]

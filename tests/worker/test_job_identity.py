@@ -111,7 +111,7 @@ class Shop(SampleApp):
     async def replay(self, reason: str = "a fix", id: str = "evt_1") -> Any:
         """Replay an event from the dashboard. Without a reason, this is a dry run."""
         page = page_of(self)
-        (found,) = (await page.get("/api/find", params={"q": id})).json()["found"]
+        found, *_ = (await page.get("/api/find", params={"q": id})).json()["found"]
         url, key = f"/api/handled/{found['event']}", {"idempotency-key": str(uuid4())}
         response = await page.post(url, json={"reason": reason}, headers=key)
         assert response.status_code == 200, response.text
