@@ -79,10 +79,15 @@ async def test_a_failed_sample_webhook_can_be_retried_from_the_development_dashb
         )
         assert done["subject"] == "order/1"
         texts = [line["text"] for line in done["timeline"]]
-        assert (texts[0], texts[-1]) == ("The event was received", "Its done function ran and succeeded")
-        assert {"Its done function ran and succeeded", "The effect was enqueued", "The effect succeeded"} < {
-            *texts[1:-1]
-        }
+        assert (texts[0], texts[-1]) == (
+            "The event was received",
+            "Its done function ran and succeeded",
+        )
+        assert {
+            "Its done function ran and succeeded",
+            "The effect was enqueued",
+            "The effect succeeded",
+        } < {*texts[1:-1]}
         assert app.notes() == ["1"]
         (listed,) = (await page.get("/api/events")).json()["events"]
         assert listed == done

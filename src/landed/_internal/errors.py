@@ -15,8 +15,6 @@ import msgspec
 
 from landed._internal.exports import exported_from
 
-# --- Base exception classes.
-
 
 class Outcome(Enum):
     """Whether a failed request was not sent, was rejected, or may have been applied.

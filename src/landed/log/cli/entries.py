@@ -51,7 +51,7 @@ def rebuild(
     show({"projection": name, "folds": folds}, [line], as_json=as_json)
 
 
-# --- The ``landed log`` group, and its commands that read an embedded or remote log.
+# --- Commands
 
 T = TypeVar("T")
 

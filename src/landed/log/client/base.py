@@ -197,7 +197,7 @@ async def batches_of(read: Read, fetch: Callable[[Read], Awaitable[Page]]) -> As
         read = read._replace(filters=read.filters._replace(from_version=page.next_version))
 
 
-# --- The ``Log`` interface shared by all clients.
+# --- The interface
 
 T = TypeVar("T")
 LogRequest = Request | ListAggregates

@@ -132,7 +132,7 @@ class PendingRequest:
         return not self.future.done()
 
 
-# --- One pipelined connection to a node.
+# --- The connection
 
 READ_BUFFER_BYTES: Final = 64 * 1024
 """Maximum bytes per socket read."""

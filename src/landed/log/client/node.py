@@ -337,7 +337,7 @@ class Breaker:
         self._open_until = None
 
 
-# --- The connections and FIFO request queue of one node.
+# --- The node
 
 AGE_JITTER: Final = 0.1
 """Relative jitter of the maximum age, so that connections do not all expire at once."""

@@ -687,7 +687,7 @@ def _read_error(lost: ResponseLost) -> LandedError:
     return ConnectionLostError(f"{lost.reason}: {lost.detail}")
 
 
-# --- The client for remote log servers.
+# --- The pool
 
 
 class Pool(Log):

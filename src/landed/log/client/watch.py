@@ -136,7 +136,7 @@ class FeedFollower:
                 await asyncio.sleep(GATHER_S)
 
 
-# --- The implementation of ``Log.watch``.
+# --- The watch
 
 POLL_S: Final = 5.0
 """Seconds without feed entries before the log is read directly, in case the feed is broken."""

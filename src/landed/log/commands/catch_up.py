@@ -40,8 +40,6 @@ from landed.log.projections.base import (
     from_snapshot,
 )
 
-# --- Catch-up: folding an aggregate's new events while searching them for the current request.
-
 S = TypeVar("S")
 
 _RESTARTS_MAX: Final = 3

@@ -33,8 +33,6 @@ from landed.log.model.types import (
     VersionConflict,
 )
 
-# --- Validation of writes, trims and deletes.
-
 
 class KnownState(Protocol):
     """An interface for looking up the log's current state while validating a request.

@@ -299,7 +299,7 @@ async def _resolve_taken(
             return verdict
 
 
-# --- The loop that sends queued events in order, with their stored sequences and no expected version.
+# --- The sender
 
 T = TypeVar("T")
 

@@ -187,7 +187,7 @@ def _renumber(sql: sqlite3.Connection, old: int) -> int:
     return int(new)
 
 
-# --- The SQLite storage of a device queue. Each public method is one transaction.
+# --- The store
 
 T = TypeVar("T")
 

@@ -300,7 +300,7 @@ def failure_from(code: int, text: str) -> ErrorResponse:
     return ErrorResponse(code, {}, text)
 
 
-# --- The protocol's error codes, and the exception that each one raises.
+# --- Error codes
 
 
 class CodeClass(Enum):

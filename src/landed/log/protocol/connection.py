@@ -161,7 +161,7 @@ DEFAULT_VERSION: Final = VERSIONS[VERSION]
 """The version assumed until a connection's first frame arrives."""
 
 
-# --- Sans-I/O state machines for the server and client sides of a connection.
+# --- State machines
 
 
 class NeedData(Enum):

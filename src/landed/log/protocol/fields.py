@@ -208,7 +208,7 @@ class Cursor:
         )
 
 
-# --- The MessagePack schema of every message.
+# --- Schemas
 
 
 class FieldType(NamedTuple):

@@ -15,8 +15,6 @@ from landed.log.ids import AggregateKey, ClientId
 from landed.log.model import Delete, FeedRead, GetDetails, LogResponse, Read, Request, Trim, Write
 from landed.log.model.types import U64
 
-# --- Operation codes, and the messages that exist only in the wire protocol.
-
 
 class Operation(IntEnum):
     """A request's message type. Values from 1000 are Landed extensions."""

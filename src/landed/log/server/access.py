@@ -44,8 +44,6 @@ from landed.log.protocol.messages import (
     WireResponse,
 )
 
-# --- Authentication and authorization for a log server.
-
 ANYBODY: Final = "any"
 KEY_BYTES: Final = 32
 _HASHED: Final = "sha256:"

@@ -113,7 +113,7 @@ def dispatch(
         engine.submit(request, done)
 
 
-# --- Decoding, execution and response ordering for the requests of one connection.
+# --- The pipeline
 
 _WRITE: Final = Operation.WRITE
 UNAUTHENTICATED_BYTES_MAX: Final = 16 * 1024

@@ -162,7 +162,7 @@ def network_of(address: Any) -> str:
     return str(host)
 
 
-# --- Socket handling, flow control and timeouts for one client connection.
+# --- The session
 
 READ_AHEAD_BYTES: Final = 256 * 1024
 """Maximum input buffered behind running requests before reading pauses."""

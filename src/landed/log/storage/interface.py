@@ -83,7 +83,7 @@ class AggregateState:
         self.used_in = -1
 
 
-# --- The ``Engine`` and ``LogStore`` protocols and their data types.
+# --- Protocols
 
 ResponseCallback = Callable[[LogResponse], None]
 

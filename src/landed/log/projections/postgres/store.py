@@ -274,7 +274,7 @@ DELETE FROM landed.landed_folds AS f WHERE f.fold IN (SELECT fold FROM old)
 """Deletes folds that were superseded over a day ago. Running replicas refresh their own fold."""
 
 
-# --- ``PostgresProjection``, a shared cache of states that can be rebuilt from the log at any time.
+# --- The store
 
 S = TypeVar("S")
 

@@ -256,7 +256,7 @@ class RecentEntries:
         return FeedPage(tuple(entries), next_after, len(entries) == len(changes))
 
 
-# --- Reads of pages, aggregate details and the feed. They see only durable state.
+# --- Reads
 
 
 _JOB_BYTES_MAX: Final = 2**20

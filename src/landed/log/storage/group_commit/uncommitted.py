@@ -256,7 +256,7 @@ def size_of_change(change: Mutation | PlainWrite) -> int:
     return EVENT_OVERHEAD
 
 
-# --- The writer's in-memory state: visible heads and accepted but uncommitted changes.
+# --- The writer's state
 
 # Enum member lookups are slow.
 _LIVE: Final = Lifecycle.LIVE

@@ -195,7 +195,7 @@ def validate_group(
     return ValidatedGroup(results, uncommitted, group)
 
 
-# --- Group commit on PostgreSQL, in one transaction and two round trips.
+# --- The commit
 
 LOCKS_MAX: Final = 256
 """Aggregates that one transaction locks individually. All sessions of a PostgreSQL server share one

@@ -290,7 +290,7 @@ def _check_contiguous(read: Read, end: int, batch_count: int, next_version: int 
         )
 
 
-# --- Reads of pages, aggregate details and the feed, always from the database.
+# --- Reads
 
 _BEGIN: Final = Statement(f"SELECT (SELECT {SERVER} FROM landed.landed_log), {SET_LOCALLY}")
 """Statements in one pipeline share an implicit transaction, so the server and settings apply to all."""

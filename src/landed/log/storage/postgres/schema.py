@@ -15,8 +15,6 @@ from landed.log.postgres.migrations import Migration
 from landed.log.protocol.codec import decode_events, encode_events
 from landed.log.storage.interface import Staged
 
-# --- The PostgreSQL schema of the log and the layout of feed positions.
-
 PART: Final = "log"
 """The name under which this schema's migrations are recorded."""
 

@@ -442,7 +442,7 @@ def _check_sharding(stored: _StoredIdentity, limits: Limits) -> None:
             )
 
 
-# --- Opening of connections to the log, with checks of the server's settings.
+# --- Sessions
 
 OPTIONS: Final = ("accept_data_loss", "migrate", "prepare")
 """URL options in addition to libpq's.
