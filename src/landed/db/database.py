@@ -96,7 +96,7 @@ class TransactionOptions(TypedDict, total=False):
     """The lock timeout, or ``math.inf``. The default is a quarter of the deadline."""
     by_key: bool
     """Make the planner use indexes even for small tables, and let it cache the plans of lookups by id."""
-    is_atomic: bool
+    needs_transaction: bool
     """``False`` lets each statement commit by itself. No lock then waits for this process."""
     is_read_committed: bool
     """Ignore the application's isolation level, so that a statement sees what committed during a lock wait."""
@@ -321,7 +321,7 @@ class Database:
         context: AppContext,
         *,
         is_reading: bool = False,
-        is_atomic: bool = True,
+        needs_transaction: bool = True,
         is_configured: bool = False,
         is_read_committed: bool = False,
         by_key: bool = False,
@@ -334,7 +334,7 @@ class Database:
         # A read that may be slow always needs those timeouts, and `jit=off`. At SERIALIZABLE, it would
         # conflict with the application's transactions.
         is_slow_read = is_reading and self._priority is Priority.BACKGROUND
-        is_autocommit = (is_reading or not is_atomic) and is_calm and not is_slow_read
+        is_autocommit = (is_reading or not needs_transaction) and is_calm and not is_slow_read
         spares_readers = self._is_worker and not self.is_postgres and not is_configured
         started_s = time.monotonic()
         for attempt in range(1, TRIES_MAX + 1):

@@ -290,11 +290,11 @@ class KeyStore:
         return store
 
     def commit_sync(
-        self, work: Work[T], *, is_atomic: bool = True, priority: Priority = Priority.NORMAL
+        self, work: Work[T], *, needs_transaction: bool = True, priority: Priority = Priority.NORMAL
     ) -> T:
         """Run ``work`` and commit it, whatever becomes of the application's transactions.
 
-        With ``is_atomic=False``, each statement may commit by itself, which saves three round trips.
+        With ``needs_transaction=False``, each statement may commit by itself, which saves three round trips.
 
         Raises:
             StorageError: The database failed.
@@ -309,10 +309,10 @@ class KeyStore:
         if not are_tables_known(database.engine):
             database.transact_sync(self._prepare_tables, is_read_committed=True)
             remember_tables(database.engine)
-        return database.transact_sync(lambda db: work(db.conn), is_atomic=is_atomic)
+        return database.transact_sync(lambda db: work(db.conn), needs_transaction=needs_transaction)
 
     async def commit(
-        self, work: Work[T], *, is_atomic: bool = True, priority: Priority = Priority.NORMAL
+        self, work: Work[T], *, needs_transaction: bool = True, priority: Priority = Priority.NORMAL
     ) -> T:
         """Run ``work`` like ``commit_sync``, without blocking the event loop."""
         if self._is_test_bind:
@@ -324,7 +324,9 @@ class KeyStore:
         if not are_tables_known(database.engine):
             await database.transact(self._prepare_tables, is_read_committed=True)
             remember_tables(database.engine)
-        return await database.transact(lambda db: work(db.conn), is_atomic=is_atomic)
+        return await database.transact(
+            lambda db: work(db.conn), needs_transaction=needs_transaction
+        )
 
     def commit_final_sync(self, write: FinalWrite) -> None:
         """Commit a request's last write, or leave it to the background after an outage. It never raises."""
@@ -340,15 +342,15 @@ class KeyStore:
     async def commit_final(self, write: FinalWrite) -> None:
         """Commit a request's last write like ``commit_final_sync``, without blocking the event loop."""
         with suppress(Exception):
-            return await self.commit(write.work, is_atomic=False, priority=Priority.URGENT)
+            return await self.commit(write.work, needs_transaction=False, priority=Priority.URGENT)
         try:
-            await self.commit(write.work, is_atomic=False, priority=Priority.URGENT)
+            await self.commit(write.work, needs_transaction=False, priority=Priority.URGENT)
         except Exception as e:  # noqa: BLE001
             self._retry_in_background(write, e)
         return None
 
     def _try_final_write(self, write: FinalWrite) -> None:
-        self.commit_sync(write.work, is_atomic=False, priority=Priority.URGENT)
+        self.commit_sync(write.work, needs_transaction=False, priority=Priority.URGENT)
 
     def _retry_in_background(self, write: FinalWrite, error: Exception) -> None:
         if self._is_test_bind:  # a test's connection belongs to its thread

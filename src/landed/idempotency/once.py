@@ -149,7 +149,7 @@ class RequestAttempt:
         """
         store = self._prepare_claim(route, request)
         with reporting_outages(), waiting_once():
-            while pause_s := store.commit_sync(self._try_claim, is_atomic=False):
+            while pause_s := store.commit_sync(self._try_claim, needs_transaction=False):
                 time.sleep(pause_s)
         self._mark_started()
 
@@ -157,7 +157,7 @@ class RequestAttempt:
         """Commit the request's key like ``claim_sync``, without blocking the event loop."""
         store = self._prepare_claim(route, request)
         with reporting_outages(), waiting_once():
-            while pause_s := await store.commit(self._try_claim, is_atomic=False):  # noqa: ASYNC110  # another process may have the key
+            while pause_s := await store.commit(self._try_claim, needs_transaction=False):  # noqa: ASYNC110  # another process may have the key
                 await asyncio.sleep(pause_s)
         self._mark_started()
 
@@ -302,7 +302,7 @@ class RequestAttempt:
         with suppress(KeyProblem), reporting_outages():
             while (store := self._store_to_poll()) is not None:
                 pause_s = store.commit_sync(
-                    self._poll_claim, is_atomic=False, priority=Priority.BACKGROUND
+                    self._poll_claim, needs_transaction=False, priority=Priority.BACKGROUND
                 )
                 if not pause_s:
                     break
@@ -316,7 +316,7 @@ class RequestAttempt:
         with suppress(KeyProblem), reporting_outages():
             while (store := self._store_to_poll()) is not None:
                 pause_s = await store.commit(
-                    self._poll_claim, is_atomic=False, priority=Priority.BACKGROUND
+                    self._poll_claim, needs_transaction=False, priority=Priority.BACKGROUND
                 )
                 if not pause_s:
                     break

@@ -185,7 +185,7 @@ class ReaderLoop:
             await _cancel(supervisor)
             with suppress(StorageError):  # the lease then expires
                 await self._context.database.transact(
-                    partial(broker_status.release, self.name, self._owner), is_atomic=False
+                    partial(broker_status.release, self.name, self._owner), needs_transaction=False
                 )
 
     async def _supervise(self, reader: Reader) -> None:
@@ -206,7 +206,9 @@ class ReaderLoop:
         try:
             while True:
                 try:
-                    may_read = await self._lease_database.transact(heartbeat, is_atomic=False)
+                    may_read = await self._lease_database.transact(
+                        heartbeat, needs_transaction=False
+                    )
                 except StorageError:
                     # Keep reading, so that a batch is not returned to the broker.
                     may_read = read_task is not None

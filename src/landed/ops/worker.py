@@ -312,7 +312,7 @@ class Worker:
 
         async def write(work: Callable[[AppConnection], None]) -> None:
             with suppress(Exception):  # the dispatcher reports a failing database
-                await database.transact(work, is_atomic=False)
+                await database.transact(work, needs_transaction=False)
 
         pending_write = asyncio.ensure_future(write(heartbeat.write))
         try:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from uuid import UUID
 
 import pytest
-from tools import moves as printed
+from tools import command_transitions as printed
 
 from landed._internal.errors import LandedError, OutcomeUnknownError, StorageError
 from landed.log import errors
@@ -35,7 +35,7 @@ def _view(*, version: int, client_seq: int, floor: int = 0) -> View[None]:
 
 def test_the_generated_docs_page_of_command_state_transitions_is_up_to_date() -> None:
     assert printed.PAGE.read_text(encoding="utf-8") == printed.page(), (
-        "run: python -m tools.moves --write"
+        "run: python -m tools.command_transitions --write"
     )
 
 

@@ -78,21 +78,21 @@ class DjangoKeyStore(KeyStore):
             self.advance_fence(conn, resource, version, db)
 
     def commit_sync(
-        self, work: Work[T], *, is_atomic: bool = True, priority: Priority = Priority.NORMAL
+        self, work: Work[T], *, needs_transaction: bool = True, priority: Priority = Priority.NORMAL
     ) -> T:
         """Commit ``work`` on a connection of Landed's own, unless that could not write or be seen."""
         wrapper = connections[self._alias]
         # SQLite has one writer, and a transaction that has read cannot write after another's commit.
         if is_isolated(wrapper) or (wrapper.vendor == "sqlite" and wrapper.in_atomic_block):
             return self._run_atomically(work)
-        return super().commit_sync(work, is_atomic=is_atomic, priority=priority)
+        return super().commit_sync(work, needs_transaction=needs_transaction, priority=priority)
 
     async def commit(
-        self, work: Work[T], *, is_atomic: bool = True, priority: Priority = Priority.NORMAL
+        self, work: Work[T], *, needs_transaction: bool = True, priority: Priority = Priority.NORMAL
     ) -> T:
         """Call ``commit_sync`` on the thread that runs the request's ORM queries."""
         result: T = await sync_to_async(self.commit_sync)(
-            work, is_atomic=is_atomic, priority=priority
+            work, needs_transaction=needs_transaction, priority=priority
         )
         return result
 

@@ -390,7 +390,7 @@ def has_caused(conn: Connection, condition: ColumnElement[bool]) -> ColumnElemen
 async def expiring_responses(store: KeyStore, *, is_due_now: bool) -> AsyncIterator[None]:
     """Erase expired responses every hour while the block runs, and with ``is_due_now`` at its start."""
 
-    async def purge_every_hour() -> None:
+    async def purge_expired_responses() -> None:
         if not is_due_now:
             await asyncio.sleep(_HOUR_S)
         while True:
@@ -402,7 +402,7 @@ async def expiring_responses(store: KeyStore, *, is_due_now: bool) -> AsyncItera
                 )
             await asyncio.sleep(_HOUR_S)
 
-    purge_task = asyncio.create_task(purge_every_hour())
+    purge_task = asyncio.create_task(purge_expired_responses())
     try:
         yield
     finally:

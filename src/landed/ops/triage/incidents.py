@@ -754,8 +754,8 @@ class IncidentList:
             sample = samples[row.cause]
             subject = subjects.describe(sample)
             size = sizes[row.cause]
-            is_typical = sample["state"] == "open" and _may_be_sent(subject)
-            if size > 1 and sample["subject_kind"] == EFFECT and not is_typical:
+            has_all_actions = sample["state"] == "open" and _may_be_sent(subject)
+            if size > 1 and sample["subject_kind"] == EFFECT and not has_all_actions:
                 subject = self._representative(row.cause) or subject
             members = Members(sample["subject_kind"], row.newest)
             formatted = format_incident(

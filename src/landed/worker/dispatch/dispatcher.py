@@ -242,7 +242,7 @@ class QueueRunner(ABC, Generic[T]):
     async def record_cut_off(self, item: T) -> None:
         """Store that a shutdown has cancelled an item. By default, its lease only expires."""
         excuse = partial(excuse_expiry, claims=self.claims_of(item))
-        await self.database.transact(excuse, is_atomic=False)
+        await self.database.transact(excuse, needs_transaction=False)
 
     def paused_for_s(self) -> float | None:
         """Return the seconds until this queue may run tasks again after a pause or a rate limit.
@@ -293,7 +293,7 @@ class QueueRunner(ABC, Generic[T]):
 
     async def release(self, claims: Sequence[Claim]) -> None:
         """Put claimed tasks that have not started back in the queue."""
-        await self.database.transact(lambda db: release(db.conn, claims), is_atomic=False)
+        await self.database.transact(lambda db: release(db.conn, claims), needs_transaction=False)
 
     def abandon(self, claims: Iterable[Claim], error: BaseException) -> None:
         """Give up tasks whose results could not be written to the database.
@@ -309,7 +309,7 @@ class QueueRunner(ABC, Generic[T]):
         if self._leases:
             lease_us = int(self._lease_s * 1_000_000)
             renew_leases = partial(renew, claims=list(self._leases), lease_us=lease_us)
-            await self.database.transact(renew_leases, is_atomic=False)
+            await self.database.transact(renew_leases, needs_transaction=False)
 
     def stop_claiming(self) -> None:
         """Take no more tasks, and let the running ones continue."""
@@ -348,7 +348,7 @@ class QueueRunner(ABC, Generic[T]):
         if claims:
             release_leases = partial(release_abandoned, claims=claims)
             self._abandoned[: len(claims)] = await self.database.transact(
-                release_leases, is_atomic=False
+                release_leases, needs_transaction=False
             )
         return bool(claims)
 
@@ -583,7 +583,7 @@ class QueueRunner(ABC, Generic[T]):
 async def _claim(database: Database, requests: ClaimRequests, owner: str) -> ClaimResult:
     claim_due = partial(claim_all, requests=requests, owner=owner)
     if database.is_postgres:
-        claimed = await database.transact(claim_due, is_atomic=False)
+        claimed = await database.transact(claim_due, needs_transaction=False)
         if not database.is_recovering:
             return claimed
         # No worker could renew its leases during the outage, so an expired one is no sign of a crash.

@@ -72,7 +72,7 @@ class _Usage(Generic[T]):
                 if self._swap.execute(db, queue=scope, old=old, new=new).first():
                     return result
 
-        return await database.transact(work, is_atomic=False)
+        return await database.transact(work, needs_transaction=False)
 
 
 def _build_swap(parts: StatementParts, column: Column[str]) -> Any:

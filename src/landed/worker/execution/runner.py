@@ -776,5 +776,5 @@ class TaskRunner(QueueRunner[Sequence[LoadedTask]]):
             return
         release = partial(release_abandoned, claims=item_claims)
         # PostgreSQL keeps their rows locked until it has noticed the end of their transaction.
-        while await self.database.transact(release, is_atomic=False):  # noqa: ASYNC110
+        while await self.database.transact(release, needs_transaction=False):  # noqa: ASYNC110
             await asyncio.sleep(_RELEASE_RETRY_S)

@@ -1,7 +1,7 @@
-"""Generate docs/development/moves.md from the transition table of ``SafeLoop``.
+"""Generate docs/development/command-transitions.md from the transition table of ``SafeLoop``.
 
-python -m tools.moves          print the page
-python -m tools.moves --write  update the file
+python -m tools.command_transitions          print the page
+python -m tools.command_transitions --write  update the file
 """
 
 from __future__ import annotations
@@ -11,12 +11,12 @@ from pathlib import Path
 
 from landed.log.commands.transitions import TRANSITIONS, End, LoopStep, LoopTransition
 
-PAGE = Path(__file__).parent.parent / "docs" / "development" / "moves.md"
+PAGE = Path(__file__).parent.parent / "docs" / "development" / "command-transitions.md"
 
 HEAD = """\
 # Transitions of the safe write loop
 
-Generated from the `TRANSITIONS` table by `python -m tools.moves --write`. Do not edit. `SafeLoop` follows
+Generated from the `TRANSITIONS` table by `python -m tools.command_transitions --write`. Do not edit. `SafeLoop` follows
 this table and makes no decisions of its own. The rules are in docs/development/rules/commands.md.
 
 **After a conflict, derive a new sequence. After an unknown outcome, reuse the sequence and refresh the version.**
