@@ -14,8 +14,9 @@ import psycopg
 import pytest
 
 from landed._internal.errors import StorageError
-from landed.log.postgres.connections import Connections, TransactionPhase
+from landed.log.postgres.connections import Connections
 from landed.log.postgres.dsn import parse_dsn
+from landed.log.postgres.failures import TransactionPhase
 
 pytestmark = pytest.mark.real_loop
 END_ALL = (

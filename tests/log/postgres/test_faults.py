@@ -9,13 +9,13 @@ from typing import Any
 import psycopg
 import pytest
 
-from landed.log.postgres.connections import (
+from landed.log.postgres.dsn import parse_dsn
+from landed.log.postgres.failures import (
     FailureKind,
     TransactionPhase,
     classify_error,
     storage_error,
 )
-from landed.log.postgres.dsn import parse_dsn
 
 COMMITTING, WORKING, CONNECTING = (
     TransactionPhase.COMMITTING,

@@ -6,14 +6,14 @@ import pytest
 
 from landed._internal.errors import IncompatibleStorageError, StorageError
 from landed.log.postgres import migrations as room
-from landed.log.postgres.connections import (
+from landed.log.postgres.dsn import parse_dsn
+from landed.log.postgres.migrations import Migration, migrate
+from landed.log.postgres.settings import (
     ServerSettings,
     check_server,
     open_connection,
     query_settings,
 )
-from landed.log.postgres.dsn import parse_dsn
-from landed.log.postgres.migrations import Migration, migrate
 
 STEPS = (
     Migration(1, "CREATE TABLE landed.one (i int)"),

@@ -3,8 +3,8 @@
 from dataclasses import replace
 
 from landed.log.postgres import migrations
-from landed.log.postgres.connections import open_connection
 from landed.log.postgres.dsn import SCHEME, ConnectParameters, parse_dsn, without_password
+from landed.log.postgres.settings import open_connection
 from landed.log.projections.postgres import store
 from landed.log.storage.postgres import schema
 from landed.log.storage.postgres.sessions import OPTIONS

@@ -13,7 +13,8 @@ from typing import Any, Final, LiteralString, NamedTuple
 import psycopg
 
 from landed._internal.schema_versions import StoredSchema, prerelease_error
-from landed.log.postgres.connections import TransactionPhase, storage_error, transaction
+from landed.log.postgres.failures import TransactionPhase, storage_error
+from landed.log.postgres.settings import transaction
 
 LOCK_KEY: Final = 0x6C64_7363_6865_6D61
 """The advisory lock for migrations. It must be the same in every process."""

@@ -100,7 +100,7 @@ def on_postgres(dsn: Dsn) -> MakeLog:
 
     @contextmanager
     def make_log() -> Iterator[Opener]:
-        from landed.log.postgres.connections import open_connection
+        from landed.log.postgres.settings import open_connection
         from landed.log.storage.postgres import open_postgres
 
         async def open_again(limits: Limits) -> ControlledEngine:

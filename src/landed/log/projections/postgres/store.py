@@ -24,19 +24,17 @@ from psycopg.types.numeric import Int8
 from landed._internal.errors import ConfigurationError, IncompatibleStorageError, StorageError
 from landed._internal.instrumentation import EventCallback, ignore_event
 from landed.log.ids import AggregateKey, ClientId, EventId
-from landed.log.postgres.connections import (
+from landed.log.postgres.connections import SIZE, Connections
+from landed.log.postgres.dsn import parse_dsn
+from landed.log.postgres.failures import TransactionPhase, storage_error
+from landed.log.postgres.migrations import Migration, migrate
+from landed.log.postgres.settings import (
     SESSION,
-    SIZE,
-    Connections,
-    TransactionPhase,
     check_privileges,
     check_server,
     open_connection,
     query_settings,
-    storage_error,
 )
-from landed.log.postgres.dsn import parse_dsn
-from landed.log.postgres.migrations import Migration, migrate
 from landed.log.projections.base import Advance, Domain, RecordedResult, View
 
 # --- The projection's SQL. Each operation is one statement in its own transaction.

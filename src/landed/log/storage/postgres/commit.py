@@ -42,14 +42,13 @@ from landed.log.model.validation import (
     validate_trim,
     validate_write,
 )
-from landed.log.postgres.connections import (
-    SET_LOCALLY,
+from landed.log.postgres.failures import (
     FailureKind,
     TransactionPhase,
     classify_error,
     storage_error,
-    transaction,
 )
+from landed.log.postgres.settings import SET_LOCALLY, transaction
 from landed.log.storage.group_commit.scheduling import FlushGate, WaitingChange
 from landed.log.storage.group_commit.uncommitted import CommitGroup, UncommittedState
 from landed.log.storage.interface import LogIdentity, Stored

@@ -10,16 +10,10 @@ import psycopg
 from landed._internal.errors import ConfigurationError
 from landed.log.limits import Limits
 from landed.log.model import Head
-from landed.log.postgres.connections import (
-    SESSION,
-    TransactionPhase,
-    check_server,
-    open_connection,
-    query_settings,
-    storage_error,
-)
 from landed.log.postgres.dsn import Dsn
+from landed.log.postgres.failures import TransactionPhase, storage_error
 from landed.log.postgres.migrations import migrate
+from landed.log.postgres.settings import SESSION, check_server, open_connection, query_settings
 from landed.log.storage.interface import LogIdentity, Staged
 from landed.log.storage.postgres.schema import (
     ENTRY_COLUMNS,

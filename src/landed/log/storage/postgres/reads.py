@@ -37,13 +37,13 @@ from landed.log.model import (
     Unknown,
 )
 from landed.log.model.requests import build_details, select
-from landed.log.postgres.connections import (
-    SET_LOCALLY,
+from landed.log.postgres.failures import (
     FailureKind,
     TransactionPhase,
     classify_error,
     storage_error,
 )
+from landed.log.postgres.settings import SET_LOCALLY
 from landed.log.storage.interface import ResponseCallback
 from landed.log.storage.postgres.schema import (
     ENTRY_COLUMNS,

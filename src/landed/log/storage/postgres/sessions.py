@@ -22,18 +22,17 @@ from landed._internal.config import environment_flag
 from landed._internal.errors import ConfigurationError, IncompatibleStorageError, StorageError
 from landed._internal.instrumentation import EventCallback
 from landed.log.limits import Limits
-from landed.log.postgres.connections import (
+from landed.log.postgres.dsn import Dsn
+from landed.log.postgres.failures import TransactionPhase, storage_error
+from landed.log.postgres.migrations import migrate
+from landed.log.postgres.settings import (
     ServerSettings,
-    TransactionPhase,
     check_privileges,
     check_server,
     open_connection,
     query_settings,
-    storage_error,
     transaction,
 )
-from landed.log.postgres.dsn import Dsn
-from landed.log.postgres.migrations import migrate
 from landed.log.storage.interface import LogIdentity
 from landed.log.storage.postgres.schema import (
     MARGIN,
