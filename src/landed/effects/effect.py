@@ -268,7 +268,9 @@ class Effect(TaskDefinition[Result], Generic[P]):
         if wait is not None:
             wait = parse_wait_s(self.name, "wait", wait)
         replaced_key = None if replaces is None else self._stored_key(replaces)
-        return self._with_options(CallOptions(after, deadline, replaced_key, wait))
+        return self._with_options(
+            CallOptions(after=after, deadline=deadline, replaces=replaced_key, wait=wait)
+        )
 
     @overload
     def later(  # type: ignore[overload-overlap]
@@ -317,7 +319,8 @@ class Effect(TaskDefinition[Result], Generic[P]):
         order: records.OrderedEffect | None,
         returns_result: bool = False,
     ) -> Enqueued:
-        after, deadline, replaces, _ = self._call_options
+        after = self._call_options.after
+        deadline = self._call_options.deadline
         payload = canonical_json(document)
         if order is not None:
             order = replace(order, is_numbered_at_commit=self._runtime.numbers_at_commit(tx))
@@ -337,7 +340,7 @@ class Effect(TaskDefinition[Result], Generic[P]):
             returns_result=returns_result,
         )
         add = enqueuing.add_with_key if self._arguments.key else enqueuing.add_without_key
-        return tx.run(partial(add, tx, request, replaces))
+        return tx.run(partial(add, tx, request, self._call_options.replaces))
 
     def _order_of(
         self, document: Mapping[str, Any], tenant: str | None
@@ -378,8 +381,8 @@ class Effect(TaskDefinition[Result], Generic[P]):
             Problem: The database is unavailable, and may have stored the effect. A route sends this
                 as a 503. Repeat the call with the same key.
         """
-        *later_options, wait = self._call_options
-        if any(option is not None for option in later_options):
+        wait = self._call_options.wait
+        if self._call_options != CallOptions(wait=wait):
             raise TypeError(
                 f"{self.name}.now takes only the option wait=. For after=, deadline= or replaces=, "
                 "call later."

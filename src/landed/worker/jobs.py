@@ -16,7 +16,6 @@ from typing import (
     Final,
     Generic,
     Literal,
-    NamedTuple,
     ParamSpec,
     Protocol,
     Self,
@@ -107,7 +106,8 @@ class Enqueued:
     state: ResultState | Literal["done"]
 
 
-class CallOptions(NamedTuple):
+@dataclass(frozen=True, kw_only=True)
+class CallOptions:
     """The arguments of ``options``. A job has only ``after``."""
 
     after: timedelta | None = None
@@ -141,11 +141,9 @@ class TaskDefinition(ABC, Generic[S]):
         All other attributes are shared and not copied, because some are only set at startup.
         """
         variant = object.__new__(type(self))
-        overrides: Any = {
-            name: value for name, value in options._asdict().items() if value is not None
-        }
+        overrides: Any = {name: value for name, value in vars(options).items() if value is not None}
         variant.__dict__ = self.__dict__
-        variant._call_options = self._call_options._replace(**overrides)
+        variant._call_options = replace(self._call_options, **overrides)
         return variant
 
     @overload
@@ -392,7 +390,7 @@ class Job(TaskDefinition[JobStatus], Generic[P]):
             after: The time to wait before the first attempt, as a ``timedelta`` or seconds, up to 50 years.
         """
         delay = None if after is None else parse_delay(self.name, "after", after)
-        return self._with_options(CallOptions(delay))
+        return self._with_options(CallOptions(after=delay))
 
     @overload
     def later(  # type: ignore[overload-overlap]

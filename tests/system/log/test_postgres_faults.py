@@ -35,7 +35,7 @@ from landed.log.model import (
     VersionConflict,
     Write,
 )
-from landed.log.postgres import connections as checks
+from landed.log.postgres import settings as checks
 from landed.log.storage.interface import submit_all, submit_request
 from landed.log.storage.postgres import PostgresEngine, open_postgres, sessions
 from tests.log.conformance.suite.trial import expect, key, part, write

@@ -10,7 +10,6 @@ import psycopg
 from landed._internal.config import connection_fix
 from landed._internal.errors import StorageError, StorageRejectedError
 
-#
 # A response with severity ERROR proves that the transaction was rolled back, even in response to
 # COMMIT. Once COMMIT has been sent, a lost connection or a server shutdown leaves the outcome
 # unknown.
