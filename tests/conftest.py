@@ -35,8 +35,8 @@ from tests.support.logs_on_postgres import LogDatabase
 # The suite asserts outside test modules, and its failures should be explained like a test's.
 pytest.register_assert_rewrite("tests.log.conformance.suite")
 
-# One commit, one verdict: what is drawn depends on the test alone, and nothing on how busy the machine
-# is. `make long` draws afresh, and leaves what it finds behind as an example.
+# Hypothesis uses fixed seeds and no deadlines, so results are reproducible. `make long` uses random
+# seeds, and stores the failures that it finds.
 _PATIENT = {"deadline": None, "suppress_health_check": [HealthCheck.too_slow]}
 settings.register_profile("same", derandomize=True, **_PATIENT)
 settings.register_profile("afresh", **_PATIENT)

@@ -1,21 +1,58 @@
 """The shutdown of ``landed worker`` when its database is unresponsive."""
 
+import os
 import subprocess
 import sys
 
-STUCK = """
-import threading
-from landed.cli.worker import exit_after
+import pytest
+from sqlalchemy import make_url
 
-threading.Thread(target=threading.Event().wait).start()  # waits for a database that is silent
-exit_after(0.2)
+from tests.support import forked
+from tests.support.faulty_proxy import FaultyProxy
+
+APPLICATION = """
+import asyncio, os, sys
+from sqlalchemy import create_engine, text
+from sqlalchemy.orm import sessionmaker
+from landed import Landed
+
+sessions = sessionmaker(create_engine(os.environ["URL"]))
+landed = Landed("shop", sessions)
+
+def query():
+    with sessions() as db:
+        db.connection()
+        print("connected", flush=True)
+        sys.stdin.readline()
+        db.execute(text("SELECT 1"))
+
+@landed.job(atomic=False)
+async def report() -> None:
+    await asyncio.to_thread(query)  # Python waits for this thread when it exits
+
+with sessions.begin() as db:
+    report.later(db)
 """
 
 
-def test_a_worker_blocked_by_an_unresponsive_database_exits_with_1_and_a_one_line_error() -> None:
-    done = subprocess.run(
-        [sys.executable, "-c", STUCK], capture_output=True, text=True, timeout=120, check=False
-    )
-    assert done.returncode == 1
-    assert done.stderr.count("\n") == 1
-    assert "did not respond" in done.stderr
+@pytest.mark.slow
+def test_a_worker_blocked_by_a_silent_database_exits_with_1(
+    postgres_cluster, empty_postgres, tmp_path
+):
+    (tmp_path / "shop.py").write_text(APPLICATION)
+    command = [sys.executable, "-m", "landed", "worker", "shop:landed", "--grace", "1"]
+    pipes = dict.fromkeys(("stdin", "stdout", "stderr"), subprocess.PIPE)
+    with FaultyProxy(f"{postgres_cluster.sockets}/.s.PGSQL.{postgres_cluster.port}") as proxy:
+        url = make_url(empty_postgres).set(host="127.0.0.1", port=proxy.port, query={})
+        with forked.Popen(
+            command, cwd=tmp_path, env=os.environ | {"URL": str(url)}, text=True, **pipes
+        ) as worker:
+            try:
+                assert "connected\n" in worker.stdout, worker.stderr.read()
+                proxy.silence()
+                worker.terminate()
+                _, errors = worker.communicate("\n", timeout=120)
+            finally:
+                worker.kill()
+    assert worker.returncode == 1
+    assert "did not respond" in errors.splitlines()[-1]

@@ -123,7 +123,7 @@ def test_closing_an_embedded_log_in_a_forked_child_is_a_no_op(tmp_path: Path) ->
 def test_the_log_file_lock_is_released_when_its_owner_is_killed_even_if_a_forked_child_lives(
     tmp_path: Path,
 ) -> None:
-    """Guards against a service that cannot start again while a process it forked lives."""
+    """A forked child must not keep the log's file lock."""
     path = tmp_path / "log.db"
     own, theirs = os.pipe()
     owner = os.fork()

@@ -235,9 +235,11 @@ def test_a_worker_that_gets_no_notification_of_a_new_outbox_message_publishes_it
 
             life = WorkerRun(poll_s=0.05)
             running = asyncio.ensure_future(dispatch([publisher(made, Bus(respond))], life))
-            await asyncio.to_thread(publish, made, ("a", None))
-            async with asyncio.timeout(60):
-                await taken.wait()
+            for type in "ab":  # the worker's first claim may find the first one
+                taken.clear()
+                await asyncio.to_thread(publish, made, (type, None))
+                async with asyncio.timeout(60):
+                    await taken.wait()
             life.stop()
             await running
 

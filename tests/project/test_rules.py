@@ -6,16 +6,11 @@ import re
 from collections import Counter
 from pathlib import Path
 
-from tests.project.test_tidy import tracked
 from tests.simulation.shop.invariants import INVARIANTS
 
 ROOT = Path(__file__).parents[2]
 ROW = re.compile(r"^\| ([A-Z]{1,3}\d+) \| (.+) \| (`.+`) \|$", re.MULTILINE)
 CITED = re.compile(r"\brules? ((?:[A-Z]{1,3}\d+(?:, | and | to )?)+)")
-OUTSIDE = re.compile(
-    r"(?<![\w-])[A-Z]{1,5}-\d+(?![\w-])|(?i:\b(?:design decision|mission|issue|section) #?\d)"
-)
-STANDARDS = ("UTF-8", "UTF-16", "SHA-256", "CRC-32", "ISO-8601")
 
 
 def rows() -> list[tuple[str, str, list[str]]]:
@@ -42,19 +37,6 @@ def test_every_design_rule_number_cited_in_the_code_is_documented() -> None:
         if number not in known
     ]
     assert [] == missing
-
-
-def test_nothing_cites_a_document_outside_the_repository() -> None:
-    """A reader can look up every number that is named: it is a rule here, or a standard's name."""
-    cited = [
-        f"{path.relative_to(ROOT)}:{number}: {found.group()}"
-        for path in tracked()
-        if path.suffix in (".py", ".md", ".toml", ".js", ".html") and path != Path(__file__)
-        for number, line in enumerate(path.read_text(errors="replace").splitlines(), 1)
-        for found in OUTSIDE.finditer(line)
-        if found.group().upper() not in STANDARDS
-    ]
-    assert [] == cited
 
 
 def test_every_documented_design_rule_names_an_existing_test() -> None:

@@ -23,7 +23,7 @@ def test_every_module_that_the_docs_name_exists() -> None:
     """A module is renamed, and the sentences that send a reader there must follow it."""
     modules = [path for path in tracked() if path.suffix == ".py"]
     known = {"/".join(path.parts[-depth:]) for path in modules for depth in range(1, 9)}
-    known.add("env.py")  # Alembic's, in the reader's application
+    known |= {"env.py", "test_shop.py"}  # in the reader's application
     texts = [path for path in tracked() if path.suffix == ".md" or path in SOURCES]
     # These pages name the files that the reader creates.
     texts = [path for path in texts if path.parent != ROOT / "docs/frameworks"]

@@ -108,6 +108,7 @@ async def test_the_spare_connections_of_a_disposed_pool_are_closed(app_db):
     event.listen(engine, "begin", lambda conn: opened.append(conn.connection.driver_connection))
     async with app.started(), app.working() as worker:
         await app.run_burst(app_db, worker)
+        assert opened
         await app.engine.dispose()
         await until(lambda: all(connection.is_closed() for connection in opened))
 

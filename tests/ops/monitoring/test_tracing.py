@@ -124,12 +124,37 @@ async def test_work_done_by_a_separate_worker_joins_the_trace_of_the_request_tha
     ]
 
 
-def test_application_works_without_opentelemetry() -> None:
-    """Guards against an optional package that everybody needs."""
-    code = (
-        "import sys; sys.modules['opentelemetry'] = None\n"
-        "from landed._internal import instrumentation as tracing\n"
-        "with tracing.span('landed.receive') as tell: tell(outcome='accepted')\n"
-        "tracing.record_effect_enqueued(1, 'tell/1')"
+WITHOUT_OPENTELEMETRY = """
+import asyncio, sys
+sys.modules["opentelemetry"] = None
+from sqlalchemy import create_engine
+from sqlalchemy.orm import Session, sessionmaker
+from landed import Api, Landed
+from landed.providers import Stripe
+from landed.testing import deliver, settle
+
+landed = Landed("shop", sessionmaker(create_engine("sqlite:///shop.db")))
+
+@landed.effect(Api("carrier"), key="{order}", on_unknown="retry")
+def ship(api, order: int):
+    print("shipped", order)
+
+@landed.webhooks(Stripe("whsec_" + "0" * 32)).on("paid")
+def paid(event, db: Session) -> None:
+    ship.later(db, event.object["order"])
+
+async def main():
+    await deliver(landed, "stripe", "paid", {"order": 7})
+    await settle(landed)
+    await landed.close()
+
+asyncio.run(main())
+"""
+
+
+def test_application_works_without_opentelemetry(tmp_path) -> None:
+    command = [sys.executable, "-c", WITHOUT_OPENTELEMETRY]
+    ran = subprocess.run(
+        command, cwd=tmp_path, capture_output=True, text=True, check=False, timeout=120
     )
-    subprocess.run([sys.executable, "-c", code], check=True, timeout=120)
+    assert (ran.returncode, ran.stdout) == (0, "shipped 7\n"), ran.stderr

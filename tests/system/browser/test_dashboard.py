@@ -209,6 +209,6 @@ def test_the_dashboard_pages_pass_accessibility_checks(
             body.input_value().replace('"id": "cs_', '"client_reference_id": "7", "id": "cs_')
         )
         press(page.locator("#one"), "Send as a new event")
-        expect(page.locator("#one")).to_contain_text("The task ran and succeeded")
+        expect(page.locator("#one")).to_contain_text("Its handler ran and succeeded")
         press(page.locator("#one"), "Resend with the same id")
         expect(page.locator("#one")).to_contain_text("no handler ran")

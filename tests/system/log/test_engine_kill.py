@@ -94,7 +94,7 @@ def check(path: Path, known: Knowledge) -> None:
         parts = [found[one.packed, child.client(writer).bytes] for one in child.keys_of(writer)]
         for seqs in parts:
             assert seqs == parts[0], "one part of a transfer without the other"
-            assert seqs == list(range(1, len(seqs) + 1)), "a hole, a double or a disorder"
+            assert seqs == list(range(1, len(seqs) + 1)), "sequences must be consecutive and unique"
             assert known.acknowledged[writer] <= len(seqs) <= known.attempted[writer]
         for one in child.keys_of(writer):
             for seq in parts[0]:

@@ -59,7 +59,7 @@ def check(url: str, known: Knowledge) -> None:
         parts = [seqs[one.packed, client] for one in child.keys_of(writer)]
         for one, part in zip(child.keys_of(writer), parts, strict=True):
             assert part == parts[0], "one part of a transfer without the other"
-            assert part == list(range(1, len(part) + 1)), "a hole, a double or a disorder"
+            assert part == list(range(1, len(part) + 1)), "sequences must be consecutive and unique"
             assert marks.get((one.packed, client), 0) == len(part)
             for seq in part:
                 assert values[one.packed, client, seq] == child.value(writer, seq)
