@@ -6,7 +6,7 @@ import pytest
 from fastapi import FastAPI
 from fastapi.testclient import TestClient
 from flask import Flask
-from sqlalchemy import select
+from sqlalchemy import select, text
 from sqlalchemy.orm import Session
 
 from landed import Operator
@@ -30,7 +30,7 @@ def test_a_read_only_operator_changes_and_reveals_nothing(app_db, monkeypatch, f
 
     @app.stripe.on("paid", retries=0)
     def paid(event, db: Session) -> None:
-        raise LookupError
+        db.execute(text("SELECT missing, :iban"), event.object)
 
     async def fail_an_event():
         async with app:
@@ -72,6 +72,7 @@ def test_a_read_only_operator_changes_and_reveals_nothing(app_db, monkeypatch, f
 
     operator = Operator("ann")
     assert 'content="view"' not in send("GET ").text
+    assert IBAN in send("GET api/find").text, "the traceback has the parameters"
     assert IBAN in send("POST api/activity/{*}/payload").text
     assert send("POST api/incidents/{*}").status_code == 200
     assert read_tables() != before

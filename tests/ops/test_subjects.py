@@ -2,6 +2,7 @@
 
 import random
 import re
+import threading
 from contextlib import nullcontext
 
 import httpx
@@ -9,10 +10,12 @@ import pytest
 from sqlalchemy.orm import Session
 
 from landed import Landed, Tenants
+from landed.db.tables import tasks
 from landed.ops.data import retention
 from tests.ops.test_finding_work import cli  # noqa: F401  # a fixture
 from tests.support.databases import on_sqlite
-from tests.support.sample_app import SampleApp
+from tests.support.marketplace import working
+from tests.support.sample_app import SampleApp, until
 
 DATABASES = ["sqlite", "postgres"]
 # ruff: noqa: F811
@@ -137,6 +140,8 @@ async def test_it_names_the_steps_that_retention_has_deleted(app_db, cli, tenant
         assert "has deleted these steps: charge, ship." in await cli(f"explain {subject}")
         app.enqueue(refund, 1)
         page = await find(app, subject)
+        if tenant:
+            assert "search for acme:order/1" in (await find(app, "order/1"))["notes"][0]
         assert (await find(app, subject + "0"))["notes"] == []
     assert list_sections(page) == ["refund"]
     assert page["notes"] == ["Retention or an erasure has deleted these steps: charge, ship."]
@@ -163,3 +168,32 @@ async def test_an_unknown_subject_shows_what_can_be_searched_for(app_db, cli):
     assert "Nothing matches purchase/1. Search for a subject (order/…)" in await cli(
         "explain purchase/1"
     )
+
+
+async def test_a_long_task_comes_before_the_work_that_it_enqueued(app_db):
+    app, is_charged = SampleApp(app_db), threading.Event()
+    charge = add_step(app, "charge", "effect", True, on_run=lambda *_: is_charged.set())
+
+    @app.landed.job(atomic=False)
+    def bill(order: int) -> None:
+        app.enqueue(charge, order)
+        assert is_charged.wait(60)
+
+    async with app:
+        app.enqueue(bill, 1)
+        async with working(app):
+            await until(lambda: app_db.count(tasks) == 0)
+        page = await find(app, "order/1")
+    assert list_sections(page)[:2] == ["bill", "charge"]
+    texts = [line["text"] for line in page["found"][1]["timeline"]]
+    assert texts[2:4] == ["The API executed the request", "The effect succeeded"]
+
+
+@on_sqlite
+async def test_an_event_that_has_only_the_same_number_is_not_followed(app_db):
+    app = SampleApp(app_db)
+    on_paid(app, add_step(app, "ship", "job", True))
+    async with app:
+        await app.deliver("paid", {"client_reference_id": "7", "orders": [1]})
+        await app.work()
+        assert list_sections(await find(app, "order/7")) == ["paid"]

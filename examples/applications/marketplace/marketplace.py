@@ -69,7 +69,9 @@ def current_user(x_user: Annotated[str, Header()]) -> str:  # your own authentic
 
 
 landed = Landed("marketplace", sessions, caller=current_user)
-stripe = landed.webhooks(Stripe(subject="order/{metadata.order}"))
+stripe = landed.webhooks(
+    Stripe(subject="order/{metadata.order}"), ignore=["charge.*", "payment_intent.*", "refund.*"]
+)
 stripe_api = Stripe.api()
 carrier = Api(
     "carrier", "https://carrier.example", idempotency_ttl=timedelta(days=1), checks_key_first=True

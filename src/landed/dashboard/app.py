@@ -317,13 +317,16 @@ class Dashboard:
             check_text("The path", path)
             if request.method == "POST":
                 return await self._post(request, path.split("/"), operator.name)
-            return await self._get(path, request.query_params, operator)
+            response = await self._get(path, request.query_params, operator)
         except InvalidRequestError as e:
             return JSONResponse({"title": str(e)}, 400)
         except StorageError as e:  # the page repeats an action with the same key
             _LOG.warning("The dashboard cannot use the database: %s", e)
             problem = {"title": "The database failed or is locked. Try again."}
             return JSONResponse(problem, 503, headers={"Retry-After": "1"})
+        if operator.read_only and isinstance(response, JSONResponse):
+            return JSONResponse(_without_tracebacks(bytes(response.body)), response.status_code)
+        return response
 
     async def _get(self, path: str, query: Mapping[str, str], operator: Operator) -> Response:
         """Handle a GET request for a page or the dashboard's API."""
@@ -370,8 +373,10 @@ class Dashboard:
                 }
                 return JSONResponse({**await Events(self._intake).all(), **result})
             case ["api", "live"]:
-                has_events = self._runtime.is_dev and not operator.read_only
-                live = Live(self._read, Events(self._intake) if has_events else None)
+                if operator.read_only:
+                    live = Live(self._read_without_tracebacks, None)
+                else:
+                    live = Live(self._read, Events(self._intake) if self._runtime.is_dev else None)
                 return StreamingResponse(live.lines(), media_type="text/event-stream")
             case _:
                 return _file_response(self._pages.get(path, ""), is_read_only=operator.read_only)
@@ -546,6 +551,9 @@ class Dashboard:
             lambda db: work(IncidentList(db, self._devices))
         )
 
+    async def _read_without_tracebacks(self, work: Callable[[IncidentList], Any]) -> Any:
+        return _without_tracebacks(json.dumps(await self._read(work)))
+
     async def _authenticate(self, request: Request) -> Operator | None:
         if self._auth is None:
             return None
@@ -564,6 +572,16 @@ class Dashboard:
                 type(user).__name__,
             )
         return None
+
+
+def _without_tracebacks(text: str | bytes) -> Any:
+    """Parse a response for a read-only operator. A traceback can quote a payload, as SQL parameters do."""
+    return json.loads(
+        text,
+        object_pairs_hook=lambda pairs: {
+            name: value for name, value in pairs if name != "traceback"
+        },
+    )
 
 
 async def _read_json(request: Request) -> Any:

@@ -346,8 +346,8 @@ class Database:
                     if is_reading and not self.is_postgres:
                         conn.execution_options(**{READ_ONLY: True})
                     with conn.begin() as transaction:
-                        needs_transaction = conn.info.get(NEEDS_TRANSACTION)
-                        if self.is_postgres and is_autocommit and not needs_transaction:
+                        needs_begin = conn.info.get(NEEDS_TRANSACTION)
+                        if self.is_postgres and is_autocommit and not needs_begin:
                             is_committing = not is_reading
                             return _autocommit(work, context.on(conn))
                         if self.is_postgres and (is_read_committed or is_slow_read):

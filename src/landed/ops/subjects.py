@@ -8,7 +8,7 @@ work of thousands of orders.
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from itertools import groupby, pairwise
 from typing import Final, NamedTuple
 from uuid import UUID
@@ -29,7 +29,9 @@ from landed.ops.timeline import (
     MANUAL_REVIEW,
     SEARCH_MAX,
     Timeline,
+    TimelineEntry,
     find_related,
+    find_subjects,
     load_timelines,
     tenants_of,
 )
@@ -81,6 +83,9 @@ def load_subject(db: AppConnection, text: str) -> SubjectTimeline:
     """Return the timeline of a subject, a key or an event's id. A step's own id selects only that step."""
     search = StepSearch(db.conn, text)
     timelines = {step.id: step for step in load_timelines(db, search.ids).values()}
+    for id, cause in sorted(search.find_causes(list(timelines))):
+        if cause in timelines:
+            timelines[cause] = _with_start(timelines[cause], timelines[id])
     steps = sorted(timelines.values(), key=lambda step: (_split(step)[0][0], step.id))
     notes = []
     if deleted := sorted(set(_find_deleted(db, text))):
@@ -88,7 +93,12 @@ def load_subject(db: AppConnection, text: str) -> SubjectTimeline:
     elif search.has_deleted_cause:
         notes.append("Retention or an erasure has deleted an earlier part of this history.")
     if len(search.ids) >= SEARCH_MAX:
-        notes.append(f"The search stopped at {SEARCH_MAX} matches. Pass a whole key or an id.")
+        notes.append(
+            f"The search stopped at {SEARCH_MAX} matches. Other steps may be waiting or need an operator."
+        )
+    tenant = next((step.tenant for step in steps if step.tenant), None)
+    if tenant and "/" in text and ":" not in text.partition("/")[0]:
+        notes.append(f"To find a tenant's jobs too, search for {tenant}:{text}.")
     return SubjectTimeline(steps=steps, sections=_interleave(steps), notes=notes)
 
 
@@ -113,14 +123,19 @@ class StepSearch:
         self._conn = conn
         self.ids: list[UUID] = []
         self.has_deleted_cause = False
-        matches = self._add([id for name in _spellings(text) for id in find_related(conn, name)])
+        names = _spellings(text)
+        matches = self._add(
+            [id for name in names for id in find_related(conn, name, is_certain=True)]
+        )
         if text.strip() in map(str, matches):
             return
         causes = consequences = matches
         while consequences:
             consequences = self._add(self._find_consequences(consequences))
         for _ in range(_CAUSE_DEPTH_MAX):
-            causes = self._add(self._find_causes(causes)) if causes else []
+            causes = self._add([cause for _, cause in self.find_causes(causes)])
+        # An event whose subject is only "77" may be about another kind of thing, so it is not followed.
+        self._add([id for name in names for id in find_subjects(conn, name, limit=SEARCH_MAX)])
 
     def _add(self, ids: Collection[UUID]) -> list[UUID]:
         """Add those that are new and fit, and return them."""
@@ -143,26 +158,32 @@ class StepSearch:
         ]
         return [id for query in queries for id in self._conn.scalars(query.limit(SEARCH_MAX))]
 
-    def _find_causes(self, ids: Sequence[UUID]) -> Collection[UUID]:
-        origins = self._conn.scalars(select(all_tasks.c.origin).where(all_tasks.c.task_id.in_(ids)))
-        causes = set(filter(None, map(parse_job_origin, origins)))
-        links = select(*effect_causes.c["cause_kind", "cause_id", "function"]).where(
+    def find_causes(self, ids: Sequence[UUID]) -> list[tuple[UUID, UUID]]:
+        """Return pairs of one of these steps and a stored step that enqueued it."""
+        if not ids:
+            return []
+        origins = select(*all_tasks.c["task_id", "origin"]).where(all_tasks.c.task_id.in_(ids))
+        pairs = [
+            (id, cause)
+            for id, origin in self._conn.execute(origins)
+            if (cause := parse_job_origin(origin))
+        ]
+        links = select(*effect_causes.c["effect_id", "cause_kind", "cause_id", "function"]).where(
             effect_causes.c.effect_id.in_(ids),
             effect_causes.c.cause_kind.concat("").in_(_CAUSE_KINDS),  # not through its index
         )
-        for kind, name, function in set(self._conn.execute(links.limit(SEARCH_MAX))):
-            if kind != "job":
-                causes.add(UUID(name))
-                continue
-            key = {"kind": kind, "function": function, "key": name.removeprefix(f"{function}/")}
-            job = select(all_tasks.c.task_id).where(tasks.has_key(all_tasks, key))
-            if job_id := self._conn.scalar(job):
-                causes.add(job_id)
+        for id, kind, name, function in self._conn.execute(links.limit(SEARCH_MAX)).all():
+            if cause := self._find_job(function, name) if kind == "job" else UUID(name):
+                pairs.append((id, cause))
             else:
                 self.has_deleted_cause = True
-        stored = tenants_of(self._conn, causes)
-        self.has_deleted_cause |= len(stored) < len(causes)
-        return stored
+        stored = tenants_of(self._conn, {cause for _, cause in pairs})
+        self.has_deleted_cause |= any(cause not in stored for _, cause in pairs)
+        return [(id, cause) for id, cause in pairs if cause in stored]
+
+    def _find_job(self, function: str, name: str) -> UUID | None:
+        key = {"kind": "job", "function": function, "key": name.removeprefix(f"{function}/")}
+        return self._conn.scalar(select(all_tasks.c.task_id).where(tasks.has_key(all_tasks, key)))
 
 
 def _spellings(text: str) -> list[str]:
@@ -191,6 +212,15 @@ def _find_deleted(db: AppConnection, text: str) -> Iterator[str]:
 
 
 # --- Ordering their entries
+
+
+def _with_start(cause: Timeline, consequence: Timeline) -> Timeline:
+    """Place a job before the work that it enqueued. With ``atomic=False``, only its end is stored."""
+    enqueued, *others = cause.lines
+    at_us = consequence.lines[0].at_us or 0
+    if cause.kind != tasks.TASK or not (enqueued.at_us or 0) <= at_us < _split(cause)[0][0]:
+        return cause
+    return replace(cause, lines=(enqueued, TimelineEntry(at_us, "The task was running"), *others))
 
 
 def _split(step: Timeline) -> list[tuple[int, int, int]]:

@@ -80,12 +80,14 @@ def find_subjects(
     return sorted(ids)[:limit]
 
 
-def find_related(conn: Connection, text: str, *, limit: int = SEARCH_MAX) -> list[UUID]:
+def find_related(
+    conn: Connection, text: str, *, limit: int = SEARCH_MAX, is_certain: bool = False
+) -> list[UUID]:
     """Return what ``find_subjects`` does, and the work with a longer key, such as ``order/77/2``.
 
     Use it only to display work. An operator's action must apply to exactly what was named.
     """
-    ids = find_subjects(conn, text, limit=limit)
+    ids = find_subjects(conn, text, limit=limit, is_certain=is_certain)
     ids += find_by_argument(conn, text.strip(), None, limit)
     tenant, colon, subject = text.strip().partition(":")
     if colon and tenant:
@@ -443,10 +445,11 @@ class _TimelineLoader:
             tone = GOOD if effect.state is EffectState.CONFIRMED else BAD
             text = _GIVEN_UP if effect.is_given_up else _END_TEXT[effect.state]
             end = TimelineEntry(effect.finished_at, text, f"certainty: {certainty}", tone)
-            is_by_attempt = (
-                effect.state in (EffectState.CONFIRMED, EffectState.REJECTED) and not checks
-            )
-            lines.append(end._replace(is_attached=is_by_attempt))
+            if effect.state in (EffectState.CONFIRMED, EffectState.REJECTED) and not checks:
+                # One statement ends the effect and then its attempt.
+                ends = [row["ended_at"] or 0 for row in self._rows_for(attempts.c.task_id, id)]
+                end = end._replace(at_us=max([effect.finished_at, *ends]), is_attached=True)
+            lines.append(end)
         done_tasks = self._tasks_by_cause[id]
         lines += [line for row in done_tasks for line in self._task_entries(row)]
         return Timeline(
