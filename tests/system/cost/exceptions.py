@@ -56,6 +56,11 @@ EXCEPTIONS = [
         "A search for a key's later argument reads that function's keys. No index can serve it.",
     ),
     Exemption(
+        ("GET api/events",),
+        "siblings",
+        "The page of `landed dev` lists everything that each recent event has enqueued.",
+    ),
+    Exemption(
         ("GET api/activity?state=waiting",),
         "retrying",
         "The filter reads past newer tasks that are retrying. Another index would slow every task.",
