@@ -7,14 +7,18 @@ import random
 from dataclasses import replace
 from uuid import uuid4
 
+import httpx
 import pytest
 
+from landed import NotFound
 from landed._internal.instrumentation import ignore_event
 from landed.effects.call.host_limits import CONCURRENCY, HostLimiter, Slot
 from landed.effects.rules.states import Ambiguous, Success
+from landed.testing import harness_sync
 from landed.worker.dispatch.context import WorkerSettings
 from tests.support import manual_worker, work_records
 from tests.support.databases import on_sqlite
+from tests.support.sample_app import SampleApp
 
 
 def create_limiter(clock, *, worker_settings=None, on_event=ignore_event):
@@ -99,3 +103,27 @@ async def test_a_call_to_another_host_does_not_raise_the_concurrency_limit_of_th
     assert await slot.enter("other.example")
     slot.release(Success(b"", None, "200"))
     assert hosts.reserve_up_to(100) == CONCURRENCY
+
+
+@on_sqlite
+@pytest.mark.parametrize("final_after", [None, 7200])
+async def test_a_lookup_shortens_the_pause_only_if_it_can_prove_absence(app_db, final_after):
+    app = SampleApp(app_db)
+
+    @app.landed.effect(app.api, key="{payout}", backoff=3600)
+    def pay_out(api, payout: int):
+        return api.post("/payouts")
+
+    pay_out.lookup(final_after=final_after)(lambda api, payout: NotFound())
+
+    def count_attempts():
+        with app.sessions.kw["bind"].begin() as conn, harness_sync(app.landed, conn) as harness:
+            harness.respond(pay_out, httpx.Response(503))
+            for payout in range(40):
+                app.enqueue(pay_out, payout)
+                harness.settle(after=30)
+            return len(harness.sent(pay_out))
+
+    attempts = await asyncio.to_thread(count_attempts)
+    await app.__aexit__()
+    assert (attempts < 25) == (final_after is None), attempts

@@ -263,7 +263,9 @@ class AttemptRunner:
         """
         contract = attempt.contract
         is_manual = contract.ambiguity == "manual" and not contract.is_same_key_safe
-        is_costly = is_manual and contract.lookup is None and isinstance(outcome, Ambiguous)
+        # In an outage, most requests are not executed, and only a final absence proves that.
+        can_prove_absence = contract.lookup is not None and contract.lookup.absence != "none"
+        is_costly = is_manual and not can_prove_absence and isinstance(outcome, Ambiguous)
         attempt.slot.release(outcome, is_costly=is_costly)
         if attempt.slot.is_denied and isinstance(outcome, NotSent | NotExecuted):
             outcome = NotExecuted(code=DEFERRED)
