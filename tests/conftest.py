@@ -14,6 +14,7 @@ import logging
 import math
 import os
 from collections.abc import Coroutine, Generator, Iterator
+from hashlib import sha256
 from typing import Any
 
 import pytest
@@ -161,6 +162,21 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
             item.add_marker("postgres")
             if item.nodeid.startswith(SLOW_ON_POSTGRES):
                 item.add_marker("slow")
+    _mark_repetitions(items)
+
+
+def _mark_repetitions(items: list[pytest.Item]) -> None:
+    """Leave one case of each database test in ``make test``. A hash chooses it, so that the cases vary."""
+    functions = set()
+    for item in sorted(items, key=lambda item: sha256(item.nodeid.encode()).digest()):
+        markers = {marker.name for marker in item.iter_markers()}
+        has_database = "postgres" in markers or "app_db" in getattr(item, "fixturenames", ())
+        if has_database and markers.isdisjoint(("slow", "long")):
+            function = item.nodeid.partition("[")[0]
+            if function in functions:
+                item.add_marker("slow")
+                item.add_marker("all_versions")
+            functions.add(function)
 
 
 def pytest_collection_finish() -> None:

@@ -84,7 +84,7 @@ async def test_a_failed_sample_webhook_can_be_retried_from_the_development_dashb
             "Its done function ran and succeeded",
         )
         assert {
-            "Its done function ran and succeeded",
+            "Its handler ran and succeeded",
             "The effect was enqueued",
             "The effect succeeded",
         } < {*texts[1:-1]}

@@ -84,7 +84,7 @@ def page(results: Iterable[Result]) -> str:
     for found in _by_sentence(results).values():
         requirement = found[0].requirement
         if chapter != (chapter := requirement.chapter):
-            lines += ["", f"## {chapter.capitalize()}", ""]
+            lines += ["", f"## {chapter.replace('_', ' ').capitalize()}", ""]
             lines += [f"| | {' | '.join(engines)} |", "| --- " * (1 + len(engines)) + "|"]
         cells = ["failed" if result.failure else "held" for result in found]
         lines.append(f"| {requirement.sentence} | {' | '.join(cells)} |")
