@@ -587,3 +587,9 @@ def test_an_invalid_name_or_mode_of_a_provider_is_rejected() -> None:
         Stripe(SECRET, mode="sandbox").load({})
     with pytest.raises(ConfigurationError, match="mode= does not apply"):
         Adyen(mode="test")
+
+
+def test_signing_a_test_event_for_a_custom_webhook_says_what_to_do():
+    provider = Webhook("acme", verify=lambda *_: True, read=lambda *_: ("1", "paid"))
+    with pytest.raises(ConfigurationError, match="post it to /landed/acme"):
+        provider.sign("paid", {}, "1")

@@ -52,7 +52,7 @@ class Providers:
         if path not in ("/v1/refunds", "/labels", "/sales", "/payouts", "/summaries"):
             return httpx.Response(404, json={})
         self.received[path].append(body)
-        return httpx.Response(410 if body.get("seller") == 3 else 200, json={})
+        return httpx.Response(410 if body.get("seller") == 3 else 200, json={"status": "succeeded"})
 
     async def report_payment(self, market: Any, order: int) -> None:
         """Let the buyer authenticate, and deliver the webhook."""

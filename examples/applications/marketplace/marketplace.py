@@ -187,7 +187,8 @@ def refund(api, order: int, payment: str):
 @refund.done
 def refunded(result: Result, db: Session) -> None:
     order = lock_order(db, result.arguments["order"])
-    order.state = "refunded" if result.succeeded else "review"
+    is_refunded = result.succeeded and result.value and result.value.get("status") == "succeeded"
+    order.state = "refunded" if is_refunded else "review"  # a refund can also be pending
 
 
 @landed.effect(carrier, key="{order}")
@@ -254,7 +255,7 @@ def add_payouts(db: Session, run_id: int, last_seller: int) -> None:
 
 @landed.effect(bank, key="{payout}", fail_on=410)  # this bank's status for a closed account
 def pay_out(api, payout: int, seller: int, cents: int):
-    return api.post("/payouts", json={"seller": seller, "cents": cents})
+    return api.post("/payouts", json={"reference": payout, "seller": seller, "cents": cents})
 
 
 @pay_out.done

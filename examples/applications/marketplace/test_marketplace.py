@@ -35,6 +35,7 @@ def harness(market):
 def buyer(market, harness):
     """A buyer whose order waits for 3-D Secure."""
     harness.respond(market.charge, httpx.Response(200, json=INTENT | {"status": "requires_action"}))
+    harness.respond(market.refund, httpx.Response(200, json={"status": "succeeded"}))
     client = TestClient(market.app, headers={"x-user": "ann"})
     client.post("/sellers", headers={"Idempotency-Key": "seller"})
     client.post("/orders?seller=1&card=pm_1", headers={"Idempotency-Key": "order"})

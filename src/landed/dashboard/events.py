@@ -133,7 +133,8 @@ class Events:
         if source.provider.has_configured_secret:
             return 409, {
                 "title": f"{name} has a real secret, so only its provider can send events. "
-                "Start the application without that secret to send test events."
+                "Start the application without that secret to send test events. If the source has "
+                "your own verify function, sign and post them yourself."
             }
         id = f"evt_dev_{hashlib.sha256(key.encode()).hexdigest()[:12]}"
         if "data" in options:

@@ -8,6 +8,7 @@ from dataclasses import replace
 from datetime import datetime
 from typing import Any
 
+from landed._internal.errors import ConfigurationError
 from landed.inbox.events import RejectedDelivery, Verified
 from landed.inbox.provider import (
     Headers,
@@ -17,6 +18,7 @@ from landed.inbox.provider import (
     to_notice,
     unparseable,
 )
+from landed.inbox.signatures import Authentication
 from landed.worker.definitions.registry import ReceivedEvent
 
 
@@ -72,6 +74,17 @@ class Webhook(Provider):
             return Verified(source=self.name, key_id="own", method="own")
         return RejectedDelivery(
             status=401, reason="unauthenticated", detail="its verify function did not return True"
+        )
+
+    @property
+    def authentication(self) -> Authentication:
+        """Unavailable, because only the application knows the signature scheme.
+
+        :meta private:
+        """
+        raise ConfigurationError(
+            f"Landed cannot sign a test event for {self.name}, because your own function verifies it. "
+            f"Sign the body as the sender does, and post it to /landed/{self.name} with your test client."
         )
 
     def without_unsigned(self, event: ReceivedEvent[Any]) -> ReceivedEvent[Any]:

@@ -56,7 +56,9 @@ def pay_out(shop, page, *, is_executed):
             return httpx.Response(200, json=[p for p in payouts if p["reference"] == reference])
         writes.append(request)
         if is_executed or len(writes) > 1:
-            payouts.append(json.loads(request.content))
+            payouts.append(json.loads(request.content) | {"status": "paid"})
+        else:  # a refused attempt is listed too
+            payouts.append(json.loads(request.content) | {"status": "failed"})
         if len(writes) == 1:
             raise httpx.ReadTimeout("lost")
         return httpx.Response(201, json={})
