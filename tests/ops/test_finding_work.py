@@ -120,7 +120,9 @@ async def test_explain_says_when_it_leaves_matches_out(app_db, cli):
         with shop.sessions.begin() as db:
             for kind in range(101):
                 mail.later(db, 7, str(kind))
-    assert "The search stopped at 100 matches" in await cli("explain order/7")
+    output = await cli("explain order/7")
+    assert "The search stopped at 100 matches" in output
+    assert ("(order/7/0)" in output, "(order/7/100)" in output) == (False, True)
 
 
 @on_sqlite

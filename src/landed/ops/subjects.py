@@ -40,6 +40,8 @@ from landed.worker.store.subscriptions import load_namings
 from landed.worker.store.tasks import all_tasks
 from landed.worker.transaction.sessions import parse_job_origin
 
+_CANDIDATES_MAX: Final = 1_000
+"""How many matches are read to choose the newest ones."""
 _CAUSE_DEPTH_MAX: Final = 5
 """A job that enqueues its own next run has an endless chain of causes."""
 _CAUSE_KINDS: Final = (RECEIPT, EFFECT, "job")
@@ -125,7 +127,11 @@ class StepSearch:
         self.has_deleted_cause = False
         names = _spellings(text)
         matches = self._add(
-            [id for name in names for id in find_related(conn, name, is_certain=True)]
+            [
+                id
+                for name in names
+                for id in find_related(conn, name, limit=_CANDIDATES_MAX, is_certain=True)
+            ]
         )
         if text.strip() in map(str, matches):
             return
@@ -138,8 +144,8 @@ class StepSearch:
         self._add([id for name in names for id in find_subjects(conn, name, limit=SEARCH_MAX)])
 
     def _add(self, ids: Collection[UUID]) -> list[UUID]:
-        """Add those that are new and fit, and return them."""
-        added = sorted(set(ids).difference(self.ids))[: SEARCH_MAX - len(self.ids)]
+        """Add the newest of those that are missing, as far as they fit, and return them."""
+        added = sorted(set(ids).difference(self.ids), reverse=True)[: SEARCH_MAX - len(self.ids)]
         self.ids += added
         return added
 
