@@ -50,6 +50,7 @@ os.environ["LANDED_DEV_TOKEN"] = "development"  # instead of a file in the home 
 collect_ignore = [
     "project/site",  # needs the built site, so `make docs` names it
     "system/deployment",  # `make test-deployment` names it
+    "system/upgrade",  # `make test-upgrade` names it
 ]
 
 # With Python's own thresholds the collector of cycles took a fifteenth of the tests' time.

@@ -1,0 +1,42 @@
+"""The wheel of the previous release, and a deployment on each database."""
+
+import subprocess
+import sys
+from contextlib import ExitStack
+from pathlib import Path
+
+import pytest
+
+from tests.support.sqlite import wal_url
+from tests.system.deployment.servers import Machine
+from tests.system.upgrade.deployment import ROOT, Deployment
+
+OLD_COMMIT = "4616f772"  # 0.1.0
+
+
+@pytest.fixture(scope="session")
+def old(tmp_path_factory) -> Path:
+    """Build the previous release's wheel, and return the folder in which it is installed."""
+    folder = tmp_path_factory.mktemp("old")
+    archive = ["git", "archive", "--prefix=landed/", "-o", folder / "landed.tar", OLD_COMMIT]
+    if subprocess.run(archive, cwd=ROOT, check=False).returncode:
+        pytest.fail(
+            f"Cannot read commit {OLD_COMMIT}. In a shallow clone, run `git fetch --unshallow`."
+        )
+    pip = [sys.executable, "-m", "pip", "--quiet", "--disable-pip-version-check"]
+    subprocess.run([*pip, "wheel", "--no-deps", "./landed.tar"], cwd=folder, check=True)
+    (wheel,) = folder.glob("*.whl")
+    subprocess.run([*pip, "install", "--no-deps", "--target", folder / "wheel", wheel], check=True)
+    return folder / "wheel"
+
+
+@pytest.fixture(params=["sqlite", "postgres"])
+def shop(request, tmp_path):
+    if request.param == "sqlite":
+        url = wal_url(tmp_path / "shop.sqlite")
+    else:
+        cluster = request.getfixturevalue("postgres_cluster")
+        url = cluster.url(cluster.create())
+    with ExitStack() as stack:
+        print(f"The processes' logs are in {tmp_path}.")  # shown if the test has failed
+        yield Deployment(Machine(tmp_path, stack), url)

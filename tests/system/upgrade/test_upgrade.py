@@ -1,0 +1,164 @@
+"""The upgrade rehearsal (``make test-upgrade``): the previous release's wheel and the working tree."""
+
+import threading
+from collections import defaultdict
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
+from itertools import product
+
+import pytest
+
+from tests.system.deployment.servers import wait_for
+from tests.system.upgrade.deployment import NEW
+
+pytestmark = pytest.mark.timeout(600)
+
+WORKERS = "SELECT code FROM journal WHERE step NOT IN ('run', 'once') ORDER BY id"
+ORDERED = ("run", "once", "handler", "effect", "message", "done")
+FOLLOW_UPS = ("after-handler", "after-done", "after-job")
+BLOCKED = {"ann": ("handler", "effect", "message"), "bob": ("done",), "eve": FOLLOW_UPS}
+"""The steps that fail during a roll. A step that follows another one needs its own customer."""
+
+
+@contextmanager
+def traffic(shop):
+    stopped = threading.Event()
+
+    def send_orders():
+        while not stopped.wait(1):  # the rate of orders
+            shop.order("steady")
+
+    with ThreadPoolExecutor() as pool:
+        sending = pool.submit(send_orders)
+        try:
+            yield
+        finally:
+            stopped.set()
+            sending.result()
+
+
+def find_codes(shop, step, customer):
+    """Return the code that ran a step, for each of a customer's orders."""
+    return [row[3] for row in sorted(r for r in shop.read_records() if r[:2] == (step, customer))]
+
+
+def wait_for_step(shop, step, customer, count=1):
+    wait_for(f"{step} of {customer}", lambda: len(find_codes(shop, step, customer)) >= count)
+
+
+def wait_for_incidents(shop, *kinds):
+    query = "SELECT kind FROM landed_incidents WHERE state <> 'closed' ORDER BY kind"
+    wait_for(f"exactly {kinds}", lambda: tuple(row.kind for row in shop.query(query)) == kinds)
+
+
+def roll(shop, leaving, arriving, name):
+    """Replace a release while ordered work waits, and require that the other release finishes it."""
+    customers = {f"{customer}-{name}": steps for customer, steps in BLOCKED.items()}
+    faults = {(step, c): shop.inject(step, c) for c, steps in customers.items() for step in steps}
+    for customer in [*customers] * 3:
+        shop.order(customer)
+    for fault in faults.values():
+        wait_for(fault.name, fault.with_suffix(".met").exists)
+    earlier_requests = list(shop.responses)
+
+    shop.start(arriving, "web", "worker")
+    start = len(shop.query(WORKERS))
+    for customer in [*customers] * 2:
+        shop.order(customer)
+    wait_for("both workers", lambda: len(set(shop.query(WORKERS)[start:])) == 2)
+    shop.stop(leaving)
+
+    for fault in faults.values():
+        fault.unlink()
+    for request in earlier_requests:
+        shop.post(*request)
+    for step, customer in faults:
+        wait_for_step(shop, step, customer, 5)
+        code = None if step == "message" else str(arriving)  # an outbox has no custom header
+        waiting = 5 if step in ORDERED else 1
+        assert find_codes(shop, step, customer)[:waiting] == [code] * waiting, (step, customer)
+    shop.check_logs()
+
+
+def check_outcome(shop, others=()):
+    """Require each step of each order once and in order, each of ``others`` once, and nothing else."""
+    ordered = ORDERED + ("projection",) * shop.has_log
+    expected = {key: [0] for key in others}
+    for customer, count in shop.sent.items():
+        expected |= {(step, customer): [*range(count)] for step in (*ordered, "job", *FOLLOW_UPS)}
+    wait_for("all work", lambda: len(shop.read_records()) >= sum(map(len, expected.values())))
+    wait_for("an empty queue", lambda: not shop.query("SELECT 1 FROM landed_tasks"))
+    assert shop.read_dashboard(NEW, "incidents")["incidents"] == []
+    shop.run(NEW, "doctor --history")
+    shop.stop(NEW)
+    actual = defaultdict(list)
+    for step, customer, number, _ in shop.read_records():
+        actual[step, customer].append(number)
+    assert {k: v if k[0] in ordered else sorted(v) for k, v in actual.items()} == expected
+    shop.check_logs()
+
+
+def test_rolling_forward_back_and_forward_runs_everything_once_and_in_order(old, shop, request):
+    shop.start(old, "web", "worker")
+    assert shop.query("SELECT max(version) FROM landed_migrations") == [(1,)]
+    with traffic(shop):
+        roll(shop, old, NEW, "forward")
+        roll(shop, NEW, old, "back")
+        roll(shop, old, NEW, "again")
+    check_outcome(shop)
+    assert shop.query("SELECT kind FROM landed_incidents") == []  # not even a closed one
+    summary = f"{sum(shop.sent.values())} orders, {len(shop.read_records())} records"
+    request.node.user_properties.append(("summary", summary))
+
+
+def test_the_old_release_loses_nothing_that_only_the_new_release_writes(old, shop):
+    shop.start(NEW, "web")
+    shop.post("later/export", "cancelled")
+    shop.run(NEW, "cancel function export --yes --reason=rehearsal")
+    if shop.has_log:
+        shop.run(NEW, "pause projection stamps --reason=rehearsal")
+    faults = [shop.inject("hang", "hung"), shop.inject("reserve", "held", 400)]
+    shop.order("ann")
+    shop.post("later/export", "hung")
+    shop.post("later/notify", "hung")
+    shop.post("later/reserve", "held")
+    shop.start(NEW, "worker")
+    wait_for_incidents(shop, "rejected", "task_held_back", "task_overdue")
+    outage = shop.inject("reserve", "refused", 502)
+    shop.post("later/reserve", "refused")
+    wait_for("an unknown outcome", outage.with_suffix(".met").exists)
+    shop.stop(NEW)
+
+    shop.start(old, "web")
+    listed = shop.run(old, "incidents list", status=1)
+    incidents = {i["function"]: i for i in shop.read_dashboard(old, "incidents")["incidents"]}
+    for function in ("export", "notify", "reserve"):
+        assert incidents[function]["id"] in listed
+        shop.read_dashboard(old, f"incidents/{incidents[function]['id']}/items")
+    for page in ("activity", "workers", "find?q=customer/cancelled", "find?q=customer/held"):
+        shop.read_dashboard(old, page)
+    assert "notify" in shop.run(old, "explain customer/hung")
+    assert "every invariant holds" in shop.run(old, "doctor", status=1)
+
+    for fault in faults:
+        fault.unlink()
+    shop.inject("reserve", "refused", 422)
+    shop.start(old, "worker")
+    # 0.1.0 runs what was held back. It lacks checks_key_first, so the refusal needs an operator.
+    wait_for_incidents(shop, "rejected", "unknown_outcome")
+    if shop.has_log:
+        wait_for_step(shop, "projection", "ann")  # it ignores the pause, as the changelog says
+    shop.stop(old)
+
+    outage.unlink()
+    shop.start(NEW, "web", "worker")
+    shop.order("ann")
+    if shop.has_log:
+        shop.run(NEW, "resume projection stamps --reason=rehearsal")  # fails if the pause was lost
+    shop.run(NEW, "incidents resolve customer/held retry")
+    shop.run(
+        NEW,
+        "incidents resolve customer/refused mark-failed --retry --reason=rehearsal --approver=bob",
+    )
+    reservations = product(("reserve", "reserved-True"), ("held", "refused"))
+    check_outcome(shop, [("export", "hung"), ("notify", "hung"), *reservations])
