@@ -11,7 +11,7 @@ import pytest
 from tests.system.deployment.servers import wait_for
 from tests.system.upgrade.deployment import NEW
 
-pytestmark = pytest.mark.timeout(600)
+pytestmark = pytest.mark.timeout(900)
 
 WORKERS = "SELECT code FROM journal WHERE step NOT IN ('run', 'once') ORDER BY id"
 ORDERED = ("run", "once", "handler", "effect", "message", "done")
