@@ -33,11 +33,11 @@ LOG_SHOWN = 200_000
 SERVER_CONNECTIONS = 8
 
 
-def wait_for(what: str, condition: Callable[[], T]) -> T:
+def wait_for(what: str, condition: Callable[[], T], within_s: float = WITHIN_S) -> T:
     """Poll until ``condition`` returns a true value, and return it."""
-    deadline = time.monotonic() + WITHIN_S
+    deadline = time.monotonic() + within_s
     while not (found := condition()):
-        assert time.monotonic() < deadline, f"Waited {WITHIN_S} s for {what}."
+        assert time.monotonic() < deadline, f"Waited {within_s} s for {what}."
         threading.Event().wait(0.25)
     return found
 

@@ -23,7 +23,10 @@ COMMANDS = {
     "web": "uvicorn shop:app --port=0",
     "worker": "landed worker shop:app --admin=127.0.0.1:0",
 }
-INJECTED = re.compile(r"Traceback .*\n(?: .*\n)+RuntimeError: injected fault")
+INJECTED = re.compile(
+    r"Traceback .*\n(?: .*\n)+(RuntimeError: injected|\S+ThreadLimitError: notify)"
+)
+"""The tracebacks of an injected exception, and of an injected hang."""
 
 
 class Deployment:

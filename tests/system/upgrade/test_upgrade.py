@@ -43,7 +43,8 @@ def find_codes(shop, step, customer):
 
 
 def wait_for_step(shop, step, customer, count=1):
-    wait_for(f"{step} of {customer}", lambda: len(find_codes(shop, step, customer)) >= count)
+    """Wait for a step. After a slow roll, the default backoff can delay its retry by minutes."""
+    wait_for(f"{step} of {customer}", lambda: len(find_codes(shop, step, customer)) >= count, 540)
 
 
 def wait_for_incidents(shop, *kinds):
