@@ -19,14 +19,18 @@ def old(tmp_path_factory) -> Path:
     """Build the previous release's wheel, and return the folder in which it is installed."""
     folder = tmp_path_factory.mktemp("old")
     archive = ["git", "archive", "--prefix=landed/", "-o", folder / "landed.tar", OLD_COMMIT]
-    if subprocess.run(archive, cwd=ROOT, check=False).returncode:
+    if subprocess.run(archive, cwd=ROOT, check=False, timeout=600).returncode:
         pytest.fail(
             f"Cannot read commit {OLD_COMMIT}. In a shallow clone, run `git fetch --unshallow`."
         )
     pip = [sys.executable, "-m", "pip", "--quiet", "--disable-pip-version-check"]
-    subprocess.run([*pip, "wheel", "--no-deps", "./landed.tar"], cwd=folder, check=True)
+    subprocess.run(
+        [*pip, "wheel", "--no-deps", "./landed.tar"], cwd=folder, check=True, timeout=600
+    )
     (wheel,) = folder.glob("*.whl")
-    subprocess.run([*pip, "install", "--no-deps", "--target", folder / "wheel", wheel], check=True)
+    subprocess.run(
+        [*pip, "install", "--no-deps", "--target", folder / "wheel", wheel], check=True, timeout=600
+    )
     return folder / "wheel"
 
 
