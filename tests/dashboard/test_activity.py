@@ -182,6 +182,7 @@ async def test_the_activity_list_shows_every_kind_of_work_with_its_state_and_fil
         assert set(await shop.states(key="order/ok", kind="job")) == {"ship ok"}
         page = (await shop.page.get("/api/activity")).json()
         assert page["counts"] == {
+            "needs_operator": 3,
             "running": 1,
             "waiting": 2,
             "retrying": 3,

@@ -79,4 +79,4 @@ def test_the_subscription_tutorial_commands_print_the_documented_output(tmp_path
             while not shows(output := run(command), expected):
                 assert time.monotonic() < deadline, f"$ {command}\n{output}"
         assert run("sign_up ann") == (folder / "ann.json").read_text()
-        assert run("landed explain provision/2").count("An attempt began") == 1
+        assert run("landed explain provision/2").count(" at hosting, by ") == 1

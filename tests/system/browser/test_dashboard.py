@@ -196,7 +196,7 @@ def test_the_dashboard_pages_pass_accessibility_checks(
         name = first.inner_text()
         check_open_to_all(page)
         first.click()
-        expect(page.get_by_role("heading", level=1)).to_have_text(name)
+        expect(page.get_by_role("heading", level=1)).to_have_text(f"{name} needs an operator")
         expect(page.locator(".timeline li").first).to_be_visible()
         check_open_to_all(page)
 

@@ -184,7 +184,7 @@ async function toggle(card, element) {
     card.panel = h("div", { class: "panel" },
       await loadDetails(incident),
       ...(discarding.length ? [h("div", { class: "actions" }, discarding.map((option) => choice(card, option)))] : []),
-      isViewOnly ? null : h("p", { class: "small soft" }, first ? ["“", h("span", { "data-label": first.action }, first.label), "” on the command line: "] : "On the command line: ", h("code", {}, incident.command)));
+      h("p", { class: "small soft" }, first ? ["“", h("span", { "data-label": first.action }, first.label), "” on the command line: "] : "On the command line: ", h("code", {}, incident.command)));
     card.article.append(card.panel);
   }
   element.setAttribute("aria-expanded", String(card.panel !== null));
