@@ -24,7 +24,7 @@ async def provision(api: ApiClient, account: int, region: str):
 @provision.lookup(final_after=timedelta(seconds=20))
 async def find_workspace(api: ApiClient, account: int, region: str):
     response = await api.get("/workspaces", params={"account": account})
-    workspaces = response.raise_for_status().json()
+    workspaces = response.raise_for_status().json()  # it lists no failed attempts
     return Found(workspaces[0]) if workspaces else NotFound()
 
 
