@@ -270,8 +270,8 @@ class Activity:
     def counts(self) -> dict[str, int]:
         """Return the numbers of unfinished items by state. Each stops at ``COUNT_MAX``.
 
-        ``needs_operator`` counts the subjects of open incidents, whatever their kind and state.
         If that many are retrying, more may be waiting than were counted.
+        ``needs_operator`` counts the subjects of open incidents, unless an operator is retrying them.
         """
 
         def count(table: FromClause, *conditions: Any) -> Any:

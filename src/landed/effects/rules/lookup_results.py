@@ -13,7 +13,7 @@ class Found:
     """The API has executed the effect. ``value`` becomes its result: JSON data or a response.
 
     A lookup returns it. So does an effect's function that has nothing to write.
-    The effect then counts as succeeded, so do not return it for an attempt that the API lists as failed.
+    The effect then counts as succeeded, so do not return it for a request that the API lists as failed.
     """
 
     value: object = None
