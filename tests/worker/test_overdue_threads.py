@@ -7,8 +7,10 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 
 import pytest
+from sqlalchemy import func, select
 
 from landed import Tenants
+from landed.db.tables import tasks
 from tests.worker.virtual_time import Fleet
 
 HELD_BACK = "held back by calls that do not end"
@@ -95,8 +97,10 @@ def test_a_hang_of_three_minutes_opens_no_incident_with_the_default_timeout(simu
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("kind", ["limited", "retried effect"])
-def test_a_tenant_whose_calls_hang_leaves_threads_to_the_others(simulate, kind):
+@pytest.mark.parametrize("backlog", [4, 300])
+@pytest.mark.parametrize("kind", ["limited", "def", "retried effect"])
+def test_a_tenant_whose_calls_hang_stalls_only_itself(simulate, kind, backlog):
+    """Its backlog is left alone, and a worker without overdue threads finishes it."""
     tenant = ContextVar("tenant", default="healthy")
 
     @contextmanager
@@ -107,12 +111,27 @@ def test_a_tenant_whose_calls_hang_leaves_threads_to_the_others(simulate, kind):
 
     async def story(fleet: Fleet) -> None:
         with activate("hanging"):
-            for key in range(4):
+            for key in range(backlog):
                 fleet.enqueue(kind, key, seconds=FOREVER_S)
-        await fleet.start()
+        process = await fleet.start()
         await asyncio.sleep(45)
         assert await fleet.incidents()
-        await fleet.begin(kind, 4, seconds=0)
+        assert count_starts(fleet) <= 8
+        healthy = range(backlog, backlog + 20)
+        for key in healthy:
+            fleet.enqueue(kind, key, seconds=0)
+        await asyncio.sleep(3)
+        assert [fleet.steps.get(key) for key in healthy] == [["start", "end"]] * 20
+        with fleet.web.engine.connect() as conn:
+            was_claimed = (tasks.c.claims > 0) | tasks.c.last_error.is_not(None)
+            assert conn.scalar(select(func.count()).where(was_claimed)) < 150
+
+        await process.exit()
+        fleet.recovered.update(range(backlog))
+        await fleet.start()
+        await asyncio.sleep(40)
+        assert {fleet.steps[key][-1] for key in range(backlog)} == {"end"}
+        assert await fleet.incidents() == []
 
     simulate(story, timeout=2, tenants=Tenants(current=tenant.get, activate=activate))
 

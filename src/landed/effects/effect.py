@@ -746,6 +746,13 @@ class Effect(TaskDefinition[Result], Generic[P]):
         # A request through `api` times out just after its function. The next attempt waits for that.
         return None if seconds is None or seconds < 1 else seconds
 
+    def is_tenant_held_back(self, tenant: str) -> bool:
+        """Return whether a tenant's own overdue threads hold back all of its calls.
+
+        :meta private:
+        """
+        return self._threads.is_tenant_limited(self.function.name, tenant)
+
     def adjust(self, contract: Contract, *, has_deadline: bool = False) -> Contract:
         """Return a copy of an API contract, updated with this effect's current settings.
 

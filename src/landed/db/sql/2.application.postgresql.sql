@@ -423,6 +423,7 @@ DECLARE
   wanted bigint;
   held bigint;
   taken bigint;
+  rest bigint;
   tenants jsonb;
   turns int;
   this_tenant text;
@@ -502,7 +503,8 @@ BEGIN
         END LOOP;
       END LOOP;
       -- The oldest tasks fill the rest, and rank behind the tenants' shares.
-      held := held + least(turns, 1) * (wanted - taken);
+      rest := CASE WHEN request -> 'tenants_only' @> to_jsonb(this_name) THEN 0 ELSE wanted - taken END;
+      held := held + least(turns, 1) * rest;
       -- This also skips a task whose transaction is still open although its lease has expired.
       FOR due IN
         SELECT q.task_id, q.ready_at, q.order_key IS NOT NULL AND q.order_seq > (
@@ -513,7 +515,7 @@ BEGIN
         WHERE q.queue = this_queue AND q.function = this_name AND q.ready_at + 0 <= now_us
           AND (q.lease_until IS NULL OR q.lease_until < now_us) AND q.run_lock IS NULL AND NOT q.is_blocked
           AND (tenants IS NULL OR (q.task_id = ANY (ids)) IS NOT TRUE)
-        ORDER BY q.ready_at + 0 LIMIT wanted - taken FOR UPDATE OF q SKIP LOCKED
+        ORDER BY q.ready_at + 0 LIMIT rest FOR UPDATE OF q SKIP LOCKED
       LOOP
         IF due.is_behind THEN
           unmarked := unmarked || due.task_id;

@@ -45,7 +45,7 @@ from landed.effects.store.records import (
 from landed.worker.dispatch.context import WorkerContext
 from landed.worker.dispatch.dispatcher import QueueRunner
 from landed.worker.dispatch.loops import Grace
-from landed.worker.dispatch.overdue import RECHECK_S, needs_incident, recheck_delay_s
+from landed.worker.dispatch.overdue import RECHECK_S, needs_incident
 from landed.worker.dispatch.shared_limits import Permit, RateLimit
 from landed.worker.store import claims, incidents
 from landed.worker.store.incidents import wait_for_key
@@ -344,6 +344,8 @@ class Executor(ApiLoop[AttemptToSend]):
             return
         if item.held_back_s is not None:
             self._recheck_at_s[item.definition.name] = time.monotonic() + RECHECK_S
+            if effect.tenant is not None and item.definition.is_tenant_held_back(effect.tenant):
+                self._tenant_turns.skip(item.claim.function, effect.tenant, RECHECK_S)
         if item.begun is None:
             await worker_context.database.transact(lambda db: self._reschedule(db, item, effect))
             return
@@ -488,8 +490,7 @@ class Executor(ApiLoop[AttemptToSend]):
             wait_for_key(db, claim, effect.payload.why)
         elif item.held_back_s is not None:
             self._report_held_back(db, effect, contract, item.held_back_s)
-            delay_s = recheck_delay_s(item.held_back_s, effect.tenant)
-            claims.requeue(db, claim, delay_us=int(delay_s * 1_000_000))
+            claims.requeue(db, claim, delay_us=int(RECHECK_S * 1_000_000))
         elif item.mismatch is not None or item.is_host_blocked:
             if item.mismatch is not None:
                 cause = incidents.cause_digest(MISMATCH, effect.api, effect.function)

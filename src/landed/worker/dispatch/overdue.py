@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import time
+from collections import Counter
 from collections.abc import Callable, Hashable
 from concurrent.futures import Future
 from typing import Any, Final, NamedTuple, TypeVar
@@ -18,11 +19,10 @@ _Result = asyncio.Future[Any] | Future[Any]
 PER_SUBJECT_MAX: Final = 2
 """More than one, so that the retry after a socket that hangs forever needs no other worker."""
 PER_TENANT_MAX: Final = 4
-"""Of one function, so that a tenant whose calls hang leaves threads to the others."""
+"""Of one function. No more of a tenant's threads count against the function's limit, so the others keep some."""
 PER_FUNCTION_MAX: Final = 8
 RECHECK_S: Final = 5.0
 """How often a worker checks whether the work that its overdue threads hold back is still waiting."""
-_RECHECK_MAX_S: Final = 60.0
 _PATIENCE_TIMEOUTS: Final = 8
 _POLL_S: Final = 0.05
 
@@ -30,11 +30,6 @@ _POLL_S: Final = 0.05
 def needs_incident(limited_s: float, timeout_s: float) -> bool:
     """Return whether a limit has lasted too long for an outage that ends by itself."""
     return limited_s >= min(OUTAGE_S, _PATIENCE_TIMEOUTS * timeout_s)
-
-
-def recheck_delay_s(limited_s: float, tenant: str | None) -> float:
-    """Return the delay of a held-back task. A tenant's grows, because its whole backlog is held back."""
-    return RECHECK_S if tenant is None else min(max(RECHECK_S, limited_s / 4), _RECHECK_MAX_S)
 
 
 class ThreadLimitError(Exception):
@@ -46,6 +41,17 @@ class _Thread(NamedTuple):
     subject: Hashable
     tenant: str | None
     since_s: float
+
+
+def _cap_tenants(threads: list[_Thread]) -> list[_Thread]:
+    """Leave out the threads beyond each tenant's limit, which it has if its calls began together."""
+    counts: Counter[str | None] = Counter()
+    kept = []
+    for thread in threads:
+        counts[thread.tenant] += 1
+        if thread.tenant is None or counts[thread.tenant] <= PER_TENANT_MAX:
+            kept.append(thread)
+    return kept
 
 
 class OverdueThreads:
@@ -68,9 +74,15 @@ class OverdueThreads:
 
     def count(self, function: str) -> int:
         """Return the number of a function's overdue threads."""
-        if not self._threads:
-            return 0
-        return sum(thread.function == function for thread in self._threads.copy().values())
+        return len(self._threads_of(function))
+
+    def count_against_limit(self, function: str) -> int:
+        """Return how many overdue threads count against ``PER_FUNCTION_MAX``."""
+        return len(_cap_tenants(self._threads_of(function))) if self._threads else 0
+
+    def is_tenant_limited(self, function: str, tenant: str) -> bool:
+        """Return whether a tenant has reached its own limit for a function."""
+        return sum(one.tenant == tenant for one in self._threads_of(function)) >= PER_TENANT_MAX
 
     def limited_for_s(
         self, function: str, subject: Hashable, tenant: str | None = None
@@ -78,9 +90,9 @@ class OverdueThreads:
         """Return for how many seconds a subject of a function has been at a limit, or ``None`` if it is not."""
         if not self._threads:
             return None
-        threads = [one for one in self._threads.copy().values() if one.function == function]
+        threads = self._threads_of(function)
         groups = (
-            (threads, PER_FUNCTION_MAX),
+            (_cap_tenants(threads), PER_FUNCTION_MAX),
             (
                 [one for one in threads if tenant is not None and one.tenant == tenant],
                 PER_TENANT_MAX,
@@ -131,6 +143,9 @@ class OverdueThreads:
         except asyncio.CancelledError:
             self.add(function, subject, ended, tenant)
             raise
+
+    def _threads_of(self, function: str) -> list[_Thread]:
+        return [one for one in self._threads.copy().values() if one.function == function]
 
     def _remove(self, result: _Result) -> None:
         del self._threads[result]

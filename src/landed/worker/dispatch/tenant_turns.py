@@ -10,6 +10,8 @@ An application without tenants, or without a backlog, runs no query here.
 
 from __future__ import annotations
 
+import math
+import time
 from collections import Counter
 from collections.abc import Sequence
 from functools import partial
@@ -38,11 +40,19 @@ class TenantTurns:
         """For each function with a backlog, the tenant whose turn was last. It is empty before the first."""
         self._oldest_first: set[str] = set()
         """The functions whose last claim was for tasks without a tenant."""
+        self._skipped: dict[str, tuple[str, float]] = {}
+        """By function, a tenant that gets no turn, and the monotonic time at which that ends."""
+
+    def skip(self, function: str, tenant: str, seconds: float) -> None:
+        """Leave a tenant's tasks of a function in the queue for a time, however many they are."""
+        self._skipped[function] = tenant, time.monotonic() + seconds
+        self._last_tenant.setdefault(function, "")
 
     async def plan(self, database: Database, request: ClaimRequest) -> ClaimRequest:
         """Return the request with the tenants whose turn it is."""
         tenants = {}
-        for function, last_tenant in self._last_tenant.items():
+        tenants_only = []
+        for function, last_tenant in self._last_tenant.copy().items():
             limit = request.limit_of(function)
             if not limit:
                 continue
@@ -53,6 +63,10 @@ class TenantTurns:
                 continue
             self._oldest_first.discard(function)
             due_counts = {tenant: count for tenant, count, _ in rows if count}
+            skipped_tenant, until_s = self._skipped.get(function, (None, -math.inf))
+            if time.monotonic() < until_s:
+                due_counts.pop(skipped_tenant, None)
+                tenants_only.append(function)
             fitting_count = max(1, sum(total <= limit for total in accumulate(due_counts.values())))
             tenants[function] = list(due_counts)[:fitting_count]
             if len(due_counts) > fitting_count:
@@ -61,7 +75,7 @@ class TenantTurns:
                 self._last_tenant[function] = rows[-1].tenant
             else:
                 self._last_tenant[function] = ""
-        return replace(request, tenants=tenants) if tenants else request
+        return replace(request, tenants=tenants, tenants_only=tenants_only) if tenants else request
 
     def record(self, request: ClaimRequest, claims: Sequence[Claim]) -> Sequence[Claim]:
         """Note which functions have a backlog, and return the claims with their tenants in alternation."""
@@ -70,7 +84,8 @@ class TenantTurns:
         counts = Counter(claim.function for claim in claims if claim.row.tenant is not None)
         is_full = len(claims) >= request.limit
         for function in counts.keys() | request.tenants.keys():
-            if not is_full and counts[function] < request.limit_of(function):
+            is_drained = not is_full and counts[function] < request.limit_of(function)
+            if is_drained and function not in request.tenants_only:
                 self._last_tenant.pop(function, None)
                 continue
             self._last_tenant.setdefault(function, "")

@@ -47,7 +47,6 @@ from landed.worker.dispatch.overdue import (
     RECHECK_S,
     OverdueThreads,
     needs_incident,
-    recheck_delay_s,
 )
 from landed.worker.execution.atomic_caller import AtomicCaller, Invocation, TaskTransaction
 from landed.worker.execution.failures import DEFER_US, FailureRecorder, HandlingSettings
@@ -575,13 +574,16 @@ class TaskRunner(QueueRunner[Sequence[LoadedTask]]):
         if now_s > self._held_back_until_s:
             self._held_back_since_s = now_s
             self._on_event("worker.held_back", {"function": function, "threads": count})
-        delay_s = recheck_delay_s(limited_s, task.row.tenant)
-        self._held_back_until_s = now_s + delay_s + 2 * RECHECK_S
+        self._held_back_until_s = now_s + 3 * RECHECK_S
         is_lasting = needs_incident(limited_s, self._timeout_of(task.handler))
         record = partial(self._failures.record_held_back, task=task, is_lasting=is_lasting)
-        if count < PER_FUNCTION_MAX:
-            return partial(record, delay_s=delay_s)
-        self._slots.leave_to_others(task.handler)
+        tenant = task.row.tenant
+        if self._threads.count_against_limit(function) >= PER_FUNCTION_MAX:
+            self._slots.leave_to_others(task.handler)
+        elif tenant is not None and self._threads.is_tenant_limited(function, tenant):
+            self._tenant_turns.skip(task.claim.function, tenant, RECHECK_S)
+        else:
+            return partial(record, delay_s=RECHECK_S)
         # Tenants and equal due times can make each claim return another task.
         previous = self._last_held_back.get(function, task.claim)
         self._last_held_back[function] = task.claim

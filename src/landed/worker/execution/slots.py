@@ -245,12 +245,12 @@ class Slots:
             self._add_running(function, 1)
 
     def _is_held_back(self, function: _FunctionSlots) -> bool:
-        return self._overdue.count(function.name) >= PER_FUNCTION_MAX
+        return self._overdue.count_against_limit(function.name) >= PER_FUNCTION_MAX
 
     def _can_start(self, function: _FunctionSlots) -> bool:
         if self._is_closed:
             return True
-        if overdue_count := self._overdue.count(function.name):
+        if overdue_count := self._overdue.count_against_limit(function.name):
             # The running tasks may become overdue too.
             threads_max = max(PER_FUNCTION_MAX, function.concurrency or self._concurrency)
             if self._is_held_back(function) or function.running + overdue_count >= threads_max:

@@ -125,6 +125,8 @@ class ClaimRequest(Struct, frozen=True, kw_only=True):
     """The tasks that the worker already holds, by name. Names with fewer are served first."""
     tenants: Mapping[str, Sequence[str]] = {}
     """By function, the tenants that get equal shares of its limit. Its oldest tasks fill the rest."""
+    tenants_only: Sequence[str] = ()
+    """The functions whose oldest tasks do not fill the rest."""
     lease_us: int = LEASE_US
     batches: Mapping[str, int] = {}
     """The tasks per slot, by function. The default is 1."""
@@ -314,6 +316,8 @@ def _rank_due(
             db, queue=queue, function=function, tenant=tenant, limit=len(places)
         )
         ranks |= {row: held + place for row, place in zip(due.all(), places, strict=False)}
+    if function in request.tenants_only:
+        return ranks
     oldest = _DUE.execute(db, queue=queue, function=function, limit=limit).all()
     unranked = [row for row in oldest if row not in ranks][: limit - len(ranks)]
     # The oldest tasks fill the rest of the limit, and rank behind the tenants' shares.
