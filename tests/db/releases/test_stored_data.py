@@ -26,7 +26,7 @@ from tests.support.internals import run
 
 pytestmark = pytest.mark.slow
 
-DATA = Path(__file__).parent / "data"
+DATA = Path(__file__).parent / "v0_1_0/data"
 ORDERS = ("old", "recent", "waiting")
 """Work of every kind that is past its retention period, finished, and not started."""
 

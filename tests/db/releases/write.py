@@ -1,4 +1,4 @@
-"""Write the stored data of release 0.1.0: ``python -m tests.db.releases.v0_1_0.write``.
+"""Write the stored data of release 0.1.0: ``python -m tests.db.releases.write``.
 
 Only that release may run this. For a later one, copy the folder, and add its new kinds of data.
 """
@@ -25,13 +25,13 @@ from tests.support import postgres
 from tests.support.database_tools import Databases
 from tests.support.internals import run
 
-DATA = Path(__file__).parent / "data"
+DATA = Path(__file__).parent / "v0_1_0/data"
 
 
 def dump(databases: Databases, url: str, name: str) -> None:
     script = "\n".join(databases.dump(url, "--inserts", "--no-owner")) + "\n"
     # Stored tracebacks name the files that raised them.
-    script = script.replace(str(Path(__file__).parents[4]), "/app")
+    script = script.replace(str(Path(__file__).parents[3]), "/app")
     # Older servers do not know this setting.
     script = script.replace("SET transaction_timeout = 0;\n", "")
     (DATA / f"{name}.{databases.dialect}.sql").write_text(script, encoding="utf-8")
