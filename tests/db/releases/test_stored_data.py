@@ -1,4 +1,4 @@
-"""Every later release must continue from the data that 0.1.0 stored. Never write that data again.
+"""Every release must continue from the data that the earlier ones stored. Never write that data again.
 
 The oracles are the application's own tables, and the record of what the provider had executed.
 """
@@ -13,11 +13,14 @@ from datetime import timedelta
 from pathlib import Path
 
 import pytest
+from sqlalchemy import NullPool, create_engine
+from sqlalchemy.orm import sessionmaker
 
-from landed import Key, KeyEndedError, Rejected
+from landed import ConfigurationError, Key, KeyEndedError, Landed, Rejected
+from landed.aggregates import Store
 from landed.log import DeviceQueue
 from landed.testing import settle
-from tests.db.releases.v0_1_0.cards import Cards
+from tests.db.releases.v0_1_0.cards import Card, Cards, evolve
 from tests.db.releases.v0_1_0.shop import PRICE, STOPPED_AT, Provider, Shop, place_order
 from tests.support.database_tools import databases  # noqa: F401
 from tests.support.internals import run
@@ -26,27 +29,43 @@ from tests.support.internals import run
 
 pytestmark = pytest.mark.slow
 
-DATA = Path(__file__).parent / "v0_1_0/data"
+RELEASES = {path.parent.name: path for path in sorted(Path(__file__).parent.glob("v*/data"))}
 ORDERS = ("old", "recent", "waiting")
 """Work of every kind that is past its retention period, finished, and not started."""
 
 
-def upgrade(databases, name: str) -> str:
+@pytest.fixture(params=RELEASES)
+def release(request) -> str:
+    return request.param
+
+
+def upgrade(databases, release: str, name: str) -> str:
     """Load a dump, migrate it, and return its URL."""
     url = databases.create()
-    databases.execute(url, (DATA / f"{name}.{databases.dialect}.sql").read_text("utf-8"))
+    databases.execute(
+        url, (RELEASES[release] / f"{name}.{databases.dialect}.sql").read_text("utf-8")
+    )
     assert run(["migrate", "--database", url]) == 0
     # A dump in another database looks like a restore, which would pause effects.
     assert run(["restore", "--database", url, "--nothing-lost", "--reason", "move", "--yes"]) == 0
     return url
 
 
+def copy_log(databases, release: str) -> str | None:
+    """Return the URL of a copy of the log's file. On PostgreSQL, the log is in the dump."""
+    if databases.cluster is not None:
+        return None
+    return f"sqlite:///{shutil.copy(RELEASES[release] / 'log.db', databases.folder)}"
+
+
 @pytest.fixture(params=["plain", "private"])
-def upgraded_shop(request, databases):
+def upgraded_shop(request, databases, release):
     """The shop, a harness whose clock continues from the dump, and the provider with its records."""
     name = f"shop.{request.param}"
-    shop = Shop(upgrade(databases, name), is_private=request.param == "private")
-    provider = Provider(json.loads((DATA / f"{name}.{databases.dialect}.json").read_text()))
+    shop = Shop(upgrade(databases, release, name), is_private=request.param == "private")
+    provider = Provider(
+        json.loads((RELEASES[release] / f"{name}.{databases.dialect}.json").read_text())
+    )
     shop.start()
     with (
         shop.engine.connect() as conn,
@@ -128,8 +147,8 @@ def test_results_and_open_questions_are_preserved(upgraded_shop):
 
 
 @pytest.mark.parametrize("variant", ["plain", "private"])
-def test_open_incidents_are_listed(databases, variant, capsys):
-    url = upgrade(databases, f"shop.{variant}")
+def test_open_incidents_are_listed(databases, release, variant, capsys):
+    url = upgrade(databases, release, f"shop.{variant}")
     capsys.readouterr()
     run(["incidents", "list", "--database", url, "--json"])
     incidents = json.loads(capsys.readouterr().out)["incidents"]
@@ -141,15 +160,12 @@ def test_open_incidents_are_listed(databases, variant, capsys):
     }
 
 
-async def test_the_event_log_and_a_devices_queue_continue(databases, tmp_path):
-    log_url = None
-    if databases.cluster is None:
-        log_url = f"sqlite:///{shutil.copy(DATA / 'log.db', tmp_path)}"
-    app = Cards(upgrade(databases, "cards"), log_url)
+async def test_the_event_log_and_a_devices_queue_continue(databases, release, tmp_path):
+    app = Cards(upgrade(databases, release, "cards"), copy_log(databases, release))
     gift = app.cards["gift"]
 
     def sync_queue():
-        path = shutil.copy(DATA / f"queue.{databases.dialect}.db", tmp_path)
+        path = shutil.copy(RELEASES[release] / f"queue.{databases.dialect}.db", tmp_path)
         with DeviceQueue.open(path, user="user,7") as queue:
             return queue.sync(app.http, timeout=30)
 
@@ -176,3 +192,16 @@ async def test_the_event_log_and_a_devices_queue_continue(databases, tmp_path):
     events += ["till 1: 1", "till 2: 2", "till 3: 3"]
     assert handled == events
     assert projected == events
+
+
+@pytest.mark.parametrize("release", [name for name in RELEASES if name != "v0_1_0"])
+async def test_the_recorded_names_still_stop_a_renamed_application(databases, release):
+    engine = create_engine(upgrade(databases, release, "cards"), poolclass=NullPool)
+    landed = Landed("vouchers", sessionmaker(engine))
+    store = Store(landed, copy_log(databases, release))
+    cards = store.aggregate("card", Card(), evolve)
+    try:
+        with pytest.raises(ConfigurationError, match="application cards"):
+            await store.load(cards["gift"])
+    finally:
+        await landed.close()

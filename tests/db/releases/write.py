@@ -1,6 +1,6 @@
-"""Write the stored data of release 0.1.0: ``python -m tests.db.releases.write``.
+"""Write the stored data of a new minor release: ``python -m tests.db.releases.write``.
 
-Only that release may run this. For a later one, copy the folder, and add its new kinds of data.
+Every release runs the applications of 0.1.0. First add what it stores that they do not reach.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from tests.support import postgres
 from tests.support.database_tools import Databases
 from tests.support.internals import run
 
-DATA = Path(__file__).parent / "v0_1_0/data"
+DATA = Path(__file__).parent / f"v{__version__.partition('rc')[0].replace('.', '_')}/data"
 
 
 def dump(databases: Databases, url: str, name: str) -> None:
@@ -173,9 +173,9 @@ def fill_queue(app: Cards, path: Path) -> None:
 
 
 def main() -> None:
-    if __version__.partition("rc")[0] != "0.1.0":
-        sys.exit(f"This is Landed {__version__}. Only 0.1.0 may write its stored data.")
-    DATA.mkdir(exist_ok=True)
+    if DATA.exists():
+        sys.exit(f"{DATA} exists. Delete it only if Landed {__version__} has not been released.")
+    DATA.mkdir(parents=True)
     with tempfile.TemporaryDirectory() as folder, postgres.cluster() as cluster:
         both = (Databases(Path(folder), None), Databases(Path(folder), cluster))
         for databases in both:

@@ -1,0 +1,23 @@
+"""A database never runs a version twice, so a change to released SQL would reach only new databases."""
+
+from __future__ import annotations
+
+from importlib.resources import files
+from zlib import crc32
+
+CHECKSUMS = {
+    "1.application.grants.sql": 552216486,
+    "1.application.postgresql.sql": 666988008,
+    "1.application.sqlite.sql": 110998986,
+    "1.log.grants.sql": 624398308,
+    "1.log.postgresql.sql": 109704952,
+    "2.application.grants.sql": 3401146823,
+    "2.application.postgresql.sql": 1026954976,
+    "2.application.sqlite.sql": 2935785993,
+}
+
+
+def test_released_sql_is_unchanged():
+    folder = files("landed.db") / "sql"
+    found = {name: crc32((folder / name).read_text("utf-8").encode()) for name in CHECKSUMS}
+    assert found == CHECKSUMS
