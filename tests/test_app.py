@@ -29,7 +29,6 @@ on_each_driver = pytest.mark.parametrize(("app_db", "driver"), ASYNC_DRIVERS, in
 async def test_an_effects_now_method_waits_for_its_result_and_raises_inside_a_transaction(
     app_db: AppDb, driver: str
 ) -> None:
-    """Guards against a browser that waits for a URL that never comes, and locks that are held meanwhile."""
     sample_app = SampleApp(app_db, driver)
     sample_app.responses = lambda request: httpx.Response(200, json={"url": str(request.url)})
 
@@ -60,7 +59,6 @@ async def test_an_effects_now_method_waits_for_its_result_and_raises_inside_a_tr
 async def test_an_exception_in_an_effect_before_any_request_is_sent_is_logged(
     app_db: AppDb, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
-    """Guards against a bug in an effect that looks like an unresponsive API."""
     monkeypatch.setenv("BANK_KEY", "k")
     sample_app = SampleApp(app_db)
     bank = Api("bank", "http://127.0.0.1:9", headers=lambda: {"key": os.environ["BANK_KEY"]})
@@ -90,7 +88,7 @@ async def test_an_exception_in_an_effect_before_any_request_is_sent_is_logged(
 async def test_the_same_effect_gets_different_idempotency_keys_in_two_separate_databases(
     tmp_path: Path,
 ) -> None:
-    """Guards against a developer whose first order gets the response of production's first order."""
+    """Otherwise a developer's first order could get the response of production's first order."""
     keys: list[str] = []
 
     def respond(request: httpx.Request) -> httpx.Response:
@@ -115,7 +113,7 @@ async def test_the_same_effect_gets_different_idempotency_keys_in_two_separate_d
 def test_missing_secrets_do_not_fail_registration_and_are_all_listed_in_the_startup_error(
     app_db: AppDb, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Guards against migrations and unit tests that need production's secrets."""
+    """Migrations and unit tests must run without production's secrets."""
     names = ("GITHUB_WEBHOOK_SECRET", "SLACK_WEBHOOK_SECRET", "STRIPE_API_KEY", "BANK_KEY")
     for name in names:
         monkeypatch.delenv(name, raising=False)
@@ -164,7 +162,6 @@ def test_an_application_closes_quietly_at_exit(app_db: AppDb, tmp_path: Path) ->
 
 
 def test_a_misconfigured_webhook_source_or_handler_raises_at_registration() -> None:
-    """Guards against mistakes that only show at a customer's request."""
     landed = Landed("shop", None)
     with pytest.raises(ConfigurationError, match="sessionmaker"):
         landed.webhooks(Stripe())

@@ -9,7 +9,7 @@ from landed.cli.app import run
 def test_dev_send_prints_the_processing_timeline_of_the_sent_event(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """Guards against an error of one function that reads as if the event had not been sent."""
+    """A function's error must not suggest that the event was not sent."""
     steps = [("Received", ""), ("paid handled it", ""), ("thank fails", "no mail server")]
     timeline = [{"text": text, "detail": detail} for text, detail in steps]
     event = {"state": "failed", "description": "no mail server", "timeline": timeline}

@@ -32,7 +32,7 @@ def block(store):
 def test_the_commands_printed_by_incidents_list_resolve_a_blocked_event_in_an_open_device_queue(
     store, capsys
 ):
-    """Guards against a device that is blocked until its application is stopped for the decision."""
+    """The application does not have to stop for the decision."""
     block(store)
 
     def listed():

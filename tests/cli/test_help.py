@@ -16,7 +16,7 @@ ALL = dict(commands(cli.app))
     "group", [(), *sorted({path[:-1] for path in ALL if len(path) > 1})], ids=str
 )
 def test_every_command_has_a_complete_one_line_summary(capsys, group):
-    """Guards against lines that a terminal of 80 columns cuts short or wraps."""
+    """Each summary must fit a terminal of 80 columns."""
     cli.run([*group, "--help"])
     shown = capsys.readouterr().out.partition("--help")[2].splitlines()[1:]
     listed = [line.split()[0] for line in shown if line.startswith("  ")]

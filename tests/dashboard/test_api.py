@@ -40,7 +40,7 @@ async def press(
 async def test_retrying_a_rejected_effect_in_the_dashboard_uses_a_new_idempotency_key(
     app_db: AppDb,
 ) -> None:
-    """Guards against a rejection that cannot be retried, because the API replays it for the old key."""
+    """The API would replay its rejection for the old key."""
     app = SampleApp(app_db)
     kept: dict[str, httpx.Response] = {}
     response = httpx.Response(402)
@@ -84,7 +84,6 @@ async def test_retrying_a_rejected_effect_in_the_dashboard_uses_a_new_idempotenc
 async def test_the_dashboard_previews_and_reruns_a_handled_event_without_repeating_its_effects(
     app_db: AppDb, driver: str | None
 ) -> None:
-    """Guards against rows from a faulty release that cannot be rewritten, and against a second charge."""
     app = SampleApp(app_db, driver)
     release = "old"
 
@@ -132,7 +131,6 @@ async def test_the_dashboard_previews_and_reruns_a_handled_event_without_repeati
 async def test_the_dashboard_rejects_unauthenticated_and_cross_site_requests(
     app_db: AppDb,
 ) -> None:
-    """Guards against a page of business data that anybody finds, and buttons that other sites press."""
     app = SampleApp(app_db)
     async with app, page_of(app, "") as stranger, page_of(app) as ann:
         for path in ("/", "/api/incidents", "/static/index.html"):

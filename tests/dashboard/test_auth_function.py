@@ -113,7 +113,7 @@ def test_the_dashboard_rejects_methods_that_a_login_check_may_let_through(landed
 
 @pytest.mark.real_loop
 async def test_each_asgi_mount_applies_its_own_dashboard_access_rules(tmp_path):
-    """Guards against a public port that serves the dashboard of an internal one."""
+    """A public port must not serve the dashboard of an internal one."""
     engine = create_engine(f"sqlite:///{tmp_path}/shop.db")
     landed = Landed("shop", engine, caller="anonymous")
     mounts = [

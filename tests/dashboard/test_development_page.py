@@ -46,7 +46,6 @@ async def over(page: httpx.AsyncClient, response: httpx.Response, *, by: str = "
 async def test_a_failed_sample_webhook_can_be_retried_from_the_development_dashboard_after_a_fix(
     app_db: AppDb,
 ) -> None:
-    """Guards against a handler that can only be tried with an account and a tunnel."""
     app = SampleApp(app_db)
     is_fixed = False
 
@@ -98,7 +97,6 @@ async def test_a_failed_sample_webhook_can_be_retried_from_the_development_dashb
 async def test_development_mode_fakes_an_api_that_has_no_api_key_and_returns_a_placeholder_url(
     app_db: AppDb, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """Guards against a first try that ends where the vendor's checkout page would be."""
     monkeypatch.delenv("STRIPE_API_KEY", raising=False)
     app = SampleApp(app_db)
 
@@ -115,7 +113,7 @@ async def test_development_mode_fakes_an_api_that_has_no_api_key_and_returns_a_p
 async def test_the_development_dashboard_resends_a_sample_webhook_as_a_duplicate_or_as_a_new_event(
     app_db: AppDb,
 ) -> None:
-    """Guards against a repeat that is no repeat, where an event is known by its bytes too."""
+    """A duplicate needs the same bytes, because they can be part of an event's identity."""
     app = SampleApp(app_db)
     paystack = app.landed.webhooks(Paystack())
 
@@ -183,7 +181,6 @@ async def test_development_mode_never_signs_test_events_with_a_real_webhook_secr
 async def test_test_events_cannot_be_sent_outside_development(
     app_db: AppDb, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Guards against a payment that anybody at the page can make up."""
     monkeypatch.delenv("LANDED_DEV")
     monkeypatch.setenv("STRIPE_WEBHOOK_SECRET", "s" * 32)
     app = SampleApp(app_db)

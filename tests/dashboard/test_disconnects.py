@@ -16,7 +16,6 @@ pytestmark = pytest.mark.simulated_loop
 
 
 async def test_disconnect_during_a_dashboard_request_is_not_an_error():
-    """Guards against a traceback in the log for each connection that breaks."""
     runtime = SimpleNamespace(name="shop", is_dev=False)
     intake = cast("Any", SimpleNamespace(runtime=runtime, sources={}))
 
@@ -44,8 +43,6 @@ async def test_disconnect_during_a_dashboard_request_is_not_an_error():
 
 
 async def test_a_disconnect_while_reading_an_idempotent_requests_body_raises_an_http_exception():
-    """Guards against the same in an application's own functions."""
-
     async def receive() -> dict[str, str]:
         return {"type": "http.disconnect"}
 

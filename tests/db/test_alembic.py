@@ -23,7 +23,6 @@ with create_engine(context.config.get_main_option("sqlalchemy.url")).connect() a
 
 
 def test_alembic_does_not_drop_landeds_tables(app_db, tmp_path):
-    """Guards against a service's next migration removing every receipt and effect."""
     orders = MetaData()
     Table("orders", orders, Column("id", Integer, primary_key=True))
     with app_db.engine.begin() as conn:

@@ -112,7 +112,6 @@ def in_files(db: AppDb) -> bool:
 async def test_no_table_contains_a_payload_in_plain_text(
     app_db: AppDb,
 ) -> None:
-    """Guards against a column that holds a payload, or quotes one, and was forgotten."""
     shop = declared(app_db)
 
     def order(email: str, db: Session) -> dict[str, str]:
@@ -153,7 +152,6 @@ async def test_no_table_contains_a_payload_in_plain_text(
 async def test_a_missing_encryption_key_blocks_work_until_it_is_restored_and_repeats_nothing(
     app_db: AppDb,
 ) -> None:
-    """Guards against an application that repeats its work, or fails everywhere, because a key is missing."""
     shop = declared(app_db)
 
     def order(email: str, db: Session) -> dict[str, str]:
@@ -257,7 +255,7 @@ async def test_a_payload_that_was_swapped_in_the_database_is_not_executed(
 async def test_stored_payload_hashes_are_not_plain_sha256_digests(
     app_db: AppDb,
 ) -> None:
-    """Guards against a digest kept for comparing, by which an amount or a name is found by trying."""
+    """A plain digest would reveal an amount or a name to a brute-force search."""
     shop = declared(app_db)
     seen: set[bytes] = set()
     monitor = hashlib.sha256
@@ -290,7 +288,6 @@ async def test_stored_payload_hashes_are_not_plain_sha256_digests(
 async def test_payloads_are_reencrypted_while_the_application_runs(
     app_db: AppDb, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """Guards against an old key that can never go, and against payloads that its end takes with it."""
     shop = declared(app_db)
 
     def order(email: str, db: Session) -> dict[str, str]:
@@ -332,7 +329,6 @@ async def test_payloads_are_reencrypted_while_the_application_runs(
 async def test_the_erase_command_removes_personal_data_from_all_tables_and_duplicates_are_still_detected(
     app_db: AppDb, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """Guards against a place that was forgotten, and against an erasure that makes a repeat a first."""
     shop = declared(app_db)
 
     def order(email: str, db: Session) -> dict[str, str]:
@@ -387,7 +383,6 @@ async def test_the_erase_command_removes_personal_data_from_all_tables_and_dupli
 async def test_erasing_one_person_keeps_other_peoples_effect_payloads_from_the_same_event(
     app_db: AppDb,
 ) -> None:
-    """Guards against an erasure that takes everybody with it who was paid on the same day."""
     shop = SampleApp(app_db)
 
     @shop.landed.effect(key="{customer}", on_unknown="incident")
@@ -410,7 +405,6 @@ async def test_erasing_one_person_keeps_other_peoples_effect_payloads_from_the_s
 async def test_erase_fails_and_changes_nothing_if_the_value_is_only_inside_payloads(
     app_db: AppDb, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """Guards against reporting an erasure that has erased nothing."""
     hold()
     async with declared(app_db) as shop:
         assert await shop.deliver("charge.refunded", refund("ch_1")) == 200
@@ -427,7 +421,6 @@ async def test_erase_fails_and_changes_nothing_if_the_value_is_only_inside_paylo
 async def test_erase_skips_the_payload_of_unfinished_work_until_the_work_finishes(
     app_db: AppDb, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """Guards against a charge that is sent without its amount, since its order was erased meanwhile."""
     shop = declared(app_db)
     erase = ["erase", "customer/cus_1", "--database", app_db.url, "--yes"]
     async with shop:
@@ -445,7 +438,6 @@ async def test_erase_skips_the_payload_of_unfinished_work_until_the_work_finishe
 async def test_viewing_a_payload_in_the_cli_or_dashboard_is_recorded_in_the_audit_log(
     app_db: AppDb, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """Guards against a door that shows contents, or errors that quote them, without a trace."""
     shop = declared(app_db)
     place = ["--database", app_db.url]
     app: Any = shop.landed.asgi(auth=lambda request: Operator(request.headers["x-staff"]))
@@ -487,7 +479,6 @@ def start(db: AppDb) -> None:
 def test_exporting_the_payload_hashing_key_removes_it_from_the_database_and_startup_then_needs_it(
     app_db: AppDb, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Guards against a database whose own secret reveals what was encrypted in it."""
     monkeypatch.delenv("LANDED_DIGEST_KEY")
     app_db.transact(lambda conn: conn.execute(delete(meta).where(meta.c.name == DIGEST_KEY_CHECK)))
     start(app_db)

@@ -93,7 +93,6 @@ def start_concurrently(empty_url):
 
 
 def test_tables_that_another_user_planted_in_the_search_path_are_never_touched(empty_postgres):
-    """Guards against names that the search path may lead to a table, or a trigger, of a stranger."""
     planted = ["landed_migrations", *(table.name for table in metadata.tables.values())]
     engine = open_engine(empty_postgres)
     with engine.begin() as conn:
@@ -173,7 +172,6 @@ def count(db: Session) -> int:
 
 
 def test_without_auto_migrate_the_error_names_the_command_to_run(url, capsys):
-    """Guards against an application that creates tables where only the deployment may."""
     engine = create_engine(url)
     shop = Landed("shop", sessionmaker(engine), caller="anonymous", auto_migrate=False)
     calls = [partial(shop.run_sync, count, Key.shared("1"), Session(engine))]

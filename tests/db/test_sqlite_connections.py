@@ -144,7 +144,7 @@ def test_cancelling_during_an_uninterruptible_statement_rolls_back_when_the_stat
 def test_a_commit_raises_with_an_unknown_outcome_if_the_sqlite_wal_file_was_removed(
     tmp_path: Path,
 ) -> None:
-    """Guards against receipts and effects that are gone when the process ends."""
+    """The committed rows would be lost when the process exits."""
     engine = open_engine(wal_url(tmp_path / "app.db"))
     transact(engine, lambda conn: conn.execute(text("CREATE TABLE t (x)")))
     (tmp_path / "app.db-wal").unlink()
@@ -155,7 +155,6 @@ def test_a_commit_raises_with_an_unknown_outcome_if_the_sqlite_wal_file_was_remo
 
 
 def test_a_new_sqlite_databases_files_are_accessible_only_to_their_owner(tmp_path: Path) -> None:
-    """Guards against payloads that every user of the machine can read."""
     engine = open_engine(f"sqlite:///{tmp_path / 'app.db'}")
     engine.connect().close()
     wal_url(tmp_path / "app.db")

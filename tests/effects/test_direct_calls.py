@@ -17,7 +17,6 @@ async def returns_the_json(api, order: int):
 
 
 async def test_effects_and_jobs_can_be_called_directly_in_a_unit_test() -> None:
-    """Guards against tests of one function that need a database, a worker and a network."""
     landed = Landed("shop", create_engine("sqlite://"))
     fake = httpx.AsyncClient(
         base_url="https://acme.example",

@@ -269,7 +269,7 @@ class Away:
 async def test_a_success_confirms_an_effect_even_if_its_attempt_was_abandoned_and_the_batch_write_failed(
     app_db, monkeypatch
 ):
-    """Guards against mistaking the recovery's end of the attempt for this response."""
+    """The outcome that recovery stored must not be mistaken for this response."""
 
     async def send(call):
         return call.response(200, result=b"ok")

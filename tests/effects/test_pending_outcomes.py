@@ -16,7 +16,7 @@ pytestmark = pytest.mark.simulated_loop
 
 
 async def test_tasks_waiting_to_store_an_effects_outcome_end_when_all_asyncio_tasks_are_cancelled():
-    """Guards against a process that hangs at its end: the loop cancels what writes, and what waits for it."""
+    """Otherwise the process hangs at its exit."""
     began = asyncio.Event()
 
     async def write(*_: Any) -> Any:

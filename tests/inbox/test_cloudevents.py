@@ -100,14 +100,13 @@ def test_a_cloudevent_with_duplicate_keys_in_its_data_keeps_the_whole_body_as_da
 def test_a_quoted_or_encoded_cloudevents_header_is_decoded_as_the_http_binding_specifies(
     sent, meant
 ):
-    """Guards against one event with two identities, because its sender quoted or encoded a value."""
+    """Otherwise one event could have two identities."""
     (event,) = binary(subject=sent)
     assert event.subject == meant
 
 
 @pytest.mark.parametrize("sent", ["%C0%A0", "%ff", "a%C3", "%ED%A0%80", "caf\u00e9"])
 def test_a_binary_cloudevent_with_a_header_value_that_is_not_utf_8_is_rejected(sent):
-    """Guards against bytes that are no text but are kept as one."""
     assert rejected(binary(subject=sent))
 
 

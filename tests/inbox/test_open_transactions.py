@@ -36,7 +36,6 @@ def delivery(app: SampleApp, id: str) -> tuple[dict[str, str], bytes]:
 async def test_an_event_received_in_an_open_transaction_blocks_only_its_own_duplicates(
     app: SampleApp,
 ):
-    """Guards against one transaction that, as long as it is open, stops all receiving."""
     stripe = app.stripe
     async with app:
         deliveries = {id: delivery(app, id) for id in ("held", "a", "b", "c", "d")}
@@ -60,7 +59,6 @@ async def test_an_event_received_in_an_open_transaction_blocks_only_its_own_dupl
 async def test_a_transaction_stays_usable_after_a_503_for_a_webhook_that_another_transaction_is_storing(
     app: SampleApp,
 ):
-    """Guards against an application's transaction that hangs, or is lost, on an event that another has locked."""
     receive = app.stripe.receive_sync
     async with app:
         held = delivery(app, "held")

@@ -261,7 +261,6 @@ async def test_a_cloudevent_resent_in_another_content_mode_is_a_duplicate_and_no
 async def test_the_well_known_endpoint_describes_only_the_requested_webhook_source(
     app_db: AppDb,
 ):
-    """Guards against a public page that lists everybody this installation works with."""
     landed = application(app_db)
     bank = landed.webhooks(cloudevents(name="bank"), max_event_age=timedelta(days=60))
     bank.on(TYPE)(ignore)

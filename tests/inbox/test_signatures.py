@@ -149,7 +149,6 @@ def http_sink(**key):
     ],
 )
 def test_an_empty_or_too_short_signing_key_is_rejected_at_construction(declare, key):
-    """Guards against keys that prove nothing: empty, short, or cut while they were pasted."""
     with pytest.raises(
         ConfigurationError, match=r"k2( is invalid)?: (secret|public)= (is empty|has \d+ bytes)"
     ):
@@ -160,20 +159,19 @@ def test_an_empty_or_too_short_signing_key_is_rejected_at_construction(declare, 
 def test_an_hmac_signature_scheme_rejects_a_signing_key_that_has_a_public_key_but_no_secret(
     declare,
 ):
-    """Guards against HMAC with the empty secret of a key that has only its public half."""
     with pytest.raises(ConfigurationError, match=r"k2.* is empty"):
         declare(public=bytes(32))
 
 
 @pytest.mark.parametrize("secret", [b"whsec_", b"whsec_c2hvcnQ=", b"whsec_c2hvcnQgYXMgd2VsbA=="])
 def test_a_webhook_secret_that_is_empty_or_too_short_after_decoding_is_rejected(secret):
-    """Guards against secrets whose prefix and encoding make them look long enough."""
+    """A prefix and an encoding can make a short secret look long enough."""
     with pytest.raises(ConfigurationError, match=r"k2.* (is empty|bytes)"):
         standard_scheme(secret=secret)
 
 
 def test_a_secret_with_the_whsec_prefix_verifies_both_standard_webhooks_and_stripe_signatures():
-    """Guards against a 401 for each honest delivery after a secret was pasted as it was handed out.
+    """A secret must work in the form in which the provider shows it.
 
     The first is the published example of Standard Webhooks, whose secret is base64 behind its prefix;
     Stripe signs with the whole text.
@@ -194,7 +192,6 @@ def test_a_secret_with_the_whsec_prefix_verifies_both_standard_webhooks_and_stri
 
 
 def test_secret_with_invalid_base64_is_rejected_with_a_clear_error():
-    """Guards against a secret that was cut or changed while it was pasted."""
     with pytest.raises(ConfigurationError, match="is not valid base64 after"):
         standard_scheme(secret=b"whsec_a secret with spaces in it")
 
@@ -202,7 +199,6 @@ def test_secret_with_invalid_base64_is_rejected_with_a_clear_error():
 def test_verifying_a_webhook_with_many_forged_signatures_computes_one_hmac_per_signing_key(
     monkeypatch,
 ):
-    """Guards against one bogus request that costs a digest of its body for every token and key."""
     digests = []
     real = hmac.digest
     monkeypatch.setattr(hmac, "digest", lambda *given: digests.append(1) or real(*given))

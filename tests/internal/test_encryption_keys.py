@@ -32,7 +32,7 @@ def _new_process(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
 
 @pytest.mark.parametrize("payload", [b"", b"{}", MARK + b"1234 looks like one", bytes(100_000)])
 def test_a_payload_round_trips_with_and_without_encryption(payload: bytes) -> None:
-    """Guards against a sender whose bytes are taken for something that we encrypted."""
+    """A sender's bytes must not be mistaken for ciphertext."""
     for keys in (PayloadKeys(), PayloadKeys([ONE]), PayloadKeys([TWO, ONE])):
         assert keys.read(keys.protect(payload)) == payload
     assert PayloadKeys([TWO, ONE]).read(PayloadKeys([ONE]).protect(payload)) == payload
@@ -44,7 +44,6 @@ def test_a_payload_round_trips_with_and_without_encryption(payload: bytes) -> No
 def test_an_undecryptable_payload_raises_on_use_and_encrypting_it_returns_the_original_ciphertext() -> (
     None
 ):
-    """Guards against encrypted bytes that are sent to another system, or encrypted again."""
     stored = PayloadKeys([ONE]).protect(b"secret")
     damaged = stored[:-1] + bytes([stored[-1] ^ 1])
     for keys, found in ((PayloadKeys([TWO]), stored), (PayloadKeys([ONE]), damaged)):
@@ -59,7 +58,6 @@ def test_an_undecryptable_payload_raises_on_use_and_encrypting_it_returns_the_or
 def test_reading_then_re_encrypting_a_string_without_its_key_returns_the_original_ciphertext() -> (
     None
 ):
-    """Guards against an error or a note that is replaced by the sentence that its key is missing."""
     stored = PayloadKeys([ONE]).protect_text("an error")
     for keys in (PayloadKeys([TWO]), PayloadKeys()):
         assert keys.protect_text(keys.read_text(stored)) == stored
@@ -69,7 +67,7 @@ def test_reading_then_re_encrypting_a_string_without_its_key_returns_the_origina
 def test_an_empty_encryption_key_file_raises_a_configuration_error(
     content: bytes, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
-    """Guards against a secret that was not mounted, and contents that are stored readable for it."""
+    """A secret that was not mounted must not disable encryption."""
     (tmp_path / "keys").write_bytes(content)
     monkeypatch.setenv(f"{payload_keys.ENVIRONMENT}_FILE", str(tmp_path / "keys"))
     with pytest.raises(ConfigurationError, match="_FILE"):
@@ -79,7 +77,6 @@ def test_an_empty_encryption_key_file_raises_a_configuration_error(
 def test_an_invalid_encryption_key_error_shows_how_to_generate_one(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
-    """Guards against an application that starts, and then cannot encrypt its first event."""
     for wrong in ("short", "ä", base64.b64encode(bytes(31)).decode()):
         monkeypatch.setenv(payload_keys.ENVIRONMENT, f"{ONE} {wrong}")
         with pytest.raises(ConfigurationError, match="openssl rand -base64 32"):

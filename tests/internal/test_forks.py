@@ -51,7 +51,6 @@ def in_child(work: Callable[[], object]) -> str:
 def test_a_device_queue_raises_in_a_forked_child_and_still_works_in_the_parent(
     tmp_path: Path,
 ) -> None:
-    """Guards against "saved" for an event that no file will hold."""
     queue = DeviceQueue.open(tmp_path / "queue.db")
     queue.enqueue(KEY, 1, b"before")
     reported = in_child(lambda: queue.enqueue(KEY, 1, b"in the child"))
@@ -66,7 +65,7 @@ def test_a_device_queue_raises_in_a_forked_child_and_still_works_in_the_parent(
 
 
 def test_an_async_device_queue_raises_in_a_forked_child_instead_of_hanging(tmp_path: Path) -> None:
-    """Guards against waiting indefinitely for a thread that only the parent has."""
+    """The queue's thread exists only in the parent."""
     queue = asyncio.run(AsyncQueue.open(tmp_path / "queue.db"))
     asyncio.run(queue.enqueue(KEY, 1, b"before"))
     assert "parent process" in in_child(lambda: asyncio.run(queue.enqueue(KEY, 1, b"lost")))
@@ -75,7 +74,6 @@ def test_an_async_device_queue_raises_in_a_forked_child_instead_of_hanging(tmp_p
 
 
 def test_a_forked_child_does_not_use_the_parents_connections(tmp_path: Path) -> None:
-    """Guards against two processes in one connection."""
     engine = open_engine(f"sqlite:///{tmp_path / 'app.db'}")
     assert in_child(lambda: transact(engine, lambda conn: conn.execute(text("SELECT 1")))) == "done"
     transact(engine, lambda conn: conn.execute(text("CREATE TABLE t (x)")))
@@ -104,7 +102,7 @@ def test_an_application_that_has_only_started_can_use_sqlite_in_a_forked_child(
 
 
 def test_closing_an_embedded_log_in_a_forked_child_is_a_no_op(tmp_path: Path) -> None:
-    """Guards against a child that waits for the parent's threads, or ends the parent's files."""
+    """A child must neither wait for the parent's threads nor close its files."""
 
     async def run() -> None:
         engine = await open_sqlite(tmp_path / "log.db", limits=Limits(), clock=SystemClock())

@@ -58,7 +58,6 @@ async def nothing():
 async def test_the_http_server_closes_a_connection_whose_request_is_incomplete_at_the_timeout(
     monkeypatch, sent, has_response
 ):
-    """Guards against idle connections that crowd out all callers, and against truncated responses."""
     monkeypatch.setattr(http_server, "REQUEST_S", 0.1)
     async with serving() as port:
         reader, writer = await asyncio.open_connection("127.0.0.1", port)
@@ -78,7 +77,7 @@ async def test_the_http_server_closes_a_connection_whose_request_is_incomplete_a
     [("evil.example", False), ("127.0.0.1.evil.example:80", False), ("localhost:8080", True)],
 )
 async def test_the_http_server_rejects_a_foreign_host_header_with_421(host, has_response):
-    """Guards against pages whose own name leads here, so that their scripts may do all that is open to us."""
+    """This prevents DNS rebinding."""
     async with serving(is_open=True) as port:
         reader, writer = await asyncio.open_connection("127.0.0.1", port)
         writer.write(f"GET / HTTP/1.1\r\nHost: {host}\r\n\r\n".encode())

@@ -69,7 +69,6 @@ def parked_row(conn: Connection, db: AppDb) -> None:
 def test_only_the_first_of_two_concurrent_resolutions_of_an_incident_is_applied(
     app_db: AppDb,
 ) -> None:
-    """Guards against a charge that one operator retries while another marks it as succeeded."""
     app_db.transact(lambda conn: create_unknown_outcome(conn, app_db))
     (entry,) = app_db.incidents()
     with pytest.raises(ReasonMissingError):
@@ -95,7 +94,6 @@ def test_only_the_first_of_two_concurrent_resolutions_of_an_incident_is_applied(
 def test_a_retried_incident_stays_listed_as_in_progress_and_reopens_if_the_task_fails_again(
     app_db: AppDb,
 ) -> None:
-    """Guards against an entry that ends with the press of a button while the money still waits."""
     app_db.transact(lambda conn: parked_row(conn, app_db))
     (entry,) = app_db.incidents()
     assert entry["error"] == {"text": "KeyError: 'x'", "where": "paid, in shop.py line 3"}

@@ -219,7 +219,6 @@ def states_of(table: Any, column: str) -> set[str]:
 
 
 def test_every_incident_kind_and_stuck_work_state_has_a_resolution_test_case() -> None:
-    """Guards against a new state from which no way leads out: it must be given its own here."""
     tables = {
         "outbox": states_of(task_rows, "state") | states_of(finished_tasks, "state"),
         "quarantine": states_of(quarantined, "decision"),
@@ -264,7 +263,6 @@ def program(app_db: AppDb, monkeypatch: pytest.MonkeyPatch) -> Any:
 def test_work_in_any_stuck_state_is_listed_as_an_incident_with_actions_that_resolve_it(
     app_db: AppDb, state: str, program: Any
 ) -> None:
-    """Guards against work that is stuck, because no list shows it or one of its actions does not end it."""
     kind, make = MADE[state]
     app_db.transact(lambda conn: make(conn, app_db))
     (entry,) = app_db.incidents()

@@ -31,7 +31,6 @@ def test_every_file_path_mentioned_in_the_docs_exists(page: Path) -> None:
 
 
 def test_the_comparison_page_states_the_length_and_dependencies_of_its_examples() -> None:
-    """Guards against a table that flatters Landed, because the applications changed without it."""
     table = (ROOT / "docs/compared.md").read_text()
     shown = re.findall(r"^\| (\w+/\w+) \| (\d+) \| (.+?) \|", table, re.MULTILINE)
     assert shown == [(name, str(lines_of(one)), one.words) for name, one in APPLICATIONS.items()]

@@ -16,7 +16,6 @@ STRICT = {"checkJs": True, "strict": True, "lib": ["dom", "dom.iterable", "esnex
 
 
 def test_the_browser_queue_passes_type_checking(tmp_path: Path) -> None:
-    """Guards against a misspelt field that shows only on a customer's phone."""
     deno = shutil.which("deno", path=f"{Path(sys.executable).parent}:{os.environ['PATH']}")
     if deno is None:
         pytest.skip("no deno: pip install deno")

@@ -17,7 +17,6 @@ from tests.project.test_public_api import PUBLIC_MODULES
 
 @pytest.mark.parametrize("name", PUBLIC_MODULES)
 def test_every_public_name_exists_and_is_visible_to_type_checkers(name: str) -> None:
-    """Guards against a name that works and that editors underline, or the other way round."""
     module = import_module(name)
     known = {getattr(node, "name", None) for node in ast.walk(ast.parse(inspect.getsource(module)))}
     assert set(module.__all__) <= known
@@ -29,7 +28,7 @@ def test_every_public_name_exists_and_is_visible_to_type_checkers(name: str) -> 
     [(module, name) for module in (landed, landed.log) for name in module.__all__],
 )
 def test_every_public_name_has_a_docstring(module: ModuleType, name: str) -> None:
-    """Guards against the docstring that a dataclass makes for itself, and against none."""
+    """The generated docstring of a dataclass does not count."""
     reported = inspect.getdoc(getattr(module, name)) or ""
     assert reported
     assert not reported.startswith(f"{name}(")
@@ -39,6 +38,5 @@ def test_every_public_name_has_a_docstring(module: ModuleType, name: str) -> Non
 def test_the_docstrings_of_received_event_result_and_enqueued_describe_every_field(
     kind: type,
 ) -> None:
-    """Guards against a result whose ``succeeded`` has to be guessed."""
     reported = (inspect.getdoc(kind) or "").partition("Attributes:")[2]
     assert [] == [f.name for f in dataclasses.fields(kind) if f"\n    {f.name}: " not in reported]

@@ -1,7 +1,6 @@
 """Type checks of an application: mypy and pyright fail if a line with ``type: ignore`` has no error.
 
-Guards against ``later`` and ``now`` that take anything, and find out at a customer's request.
-"""
+The type checker must reject wrong arguments of ``later`` and ``now``."""
 
 # pyright: reportUnnecessaryTypeIgnoreComment=true, reportUnnecessaryComparison=true
 

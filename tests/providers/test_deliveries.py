@@ -28,7 +28,6 @@ async def deliver(
 
 
 async def test_the_slack_challenge_is_echoed_only_if_it_is_signed(app_db: AppDb) -> None:
-    """Guards against an endpoint that Slack does not accept, or that echoes unsigned input."""
     app = SampleApp(app_db)
     slack = Slack("8f742231b10e8888abcd99yyyzzz85a5")
     app.landed.webhooks(slack)
@@ -45,7 +44,6 @@ async def test_the_slack_challenge_is_echoed_only_if_it_is_signed(app_db: AppDb)
 async def test_a_malformed_event_in_a_sendgrid_batch_does_not_affect_the_other_events(
     app_db: AppDb,
 ) -> None:
-    """Guards against events that are lost, or handled twice, because they came with a bad or a known one."""
     app = SampleApp(app_db)
     sendgrid = SendGrid(SendGrid().with_test_secret()["SENDGRID_WEBHOOK_SECRET"])
     source = app.landed.webhooks(sendgrid)

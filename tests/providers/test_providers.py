@@ -155,7 +155,6 @@ def lines(headers: dict[str, str]) -> dict[str, list[str]]:
 def test_a_provider_accepts_its_vendors_published_signature_example_and_rejects_a_changed_body(
     vendor, headers, body, now_s, monkeypatch
 ):
-    """Guards against a signature that only our own tests can make."""
     # Square's example has 8 bytes.
     monkeypatch.setattr("landed._internal.signing_keys.SECRET_BYTES_MIN", 8)
     loaded(vendor)
@@ -168,7 +167,6 @@ def test_a_provider_accepts_its_vendors_published_signature_example_and_rejects_
 
 @pytest.mark.parametrize("kind", VENDORS)
 def test_only_the_old_and_new_secrets_verify_during_rotation(kind):
-    """Guards against deliveries that are lost, or forged, while a secret is rotated."""
     variable, url = f"{kind.name.upper()}_WEBHOOK_SECRET", "https://shop.example/landed"
     old, new = (kind().with_test_secret()[variable] for _ in range(2))
     address = {f"{kind.name.upper()}_WEBHOOK_URL": url}
@@ -188,7 +186,7 @@ def test_only_the_old_and_new_secrets_verify_during_rotation(kind):
 
 @pytest.mark.parametrize("kind", [Square, Twilio])
 def test_a_provider_that_signs_the_webhook_url_fails_to_load_without_a_configured_url(kind):
-    """Guards against rejecting all deliveries behind a proxy, where the URL differs."""
+    """Behind a proxy, the request's URL differs from the signed one."""
     with pytest.raises(ConfigurationError, match=rf"{kind.name.upper()}_WEBHOOK_URL.*url="):
         kind(OLD).load({})
     there, elsewhere = (kind(OLD, url=f"https://{host}.example") for host in ("a", "b"))
@@ -199,7 +197,6 @@ def test_a_provider_that_signs_the_webhook_url_fails_to_load_without_a_configure
 
 @pytest.mark.parametrize("kind", [Stripe, Slack, StandardWebhooks, Zendesk, Paddle])
 def test_old_delivery_is_rejected_if_the_provider_signs_a_timestamp(kind):
-    """Guards against a captured delivery that is sent again long after."""
     vendor = kind(OLD)
     headers, body = vendor.sign("paid", {}, id="e1", now=NOW)
     for late_s, result in ((299, Verified), (301, RejectedDelivery)):
@@ -227,7 +224,6 @@ def test_re_signing_a_stored_adyen_event_keeps_or_replaces_its_id_as_requested()
 
 
 def test_the_zendesk_signature_timestamp_is_parsed_as_iso_8601_and_checked_for_age():
-    """Guards against a time that only our own tests write."""
     time, body = "2026-01-01T00:00:00Z", b'{"id": "2b24", "type": "zen:event-type:user.created"}'
     proof = base64.b64encode(hmac.digest(OLD.encode(), time.encode() + body, "sha256")).decode()
     headers = {
@@ -253,7 +249,7 @@ def test_a_forged_twilio_form_takes_little_more_memory_than_its_size(unit):
 
 
 def test_reordering_or_resplitting_twilio_form_fields_keeps_the_same_event_id():
-    """Guards against a captured form whose fields come in another order, or end elsewhere."""
+    """Otherwise a captured form could be replayed as a new event."""
     twilio = Twilio(OLD, url="https://shop.example")
     headers, body = twilio.sign("message.received", {"Body": "10 EUR", "To": "+49"}, id="")
     another_order = b"&".join(reversed(body.split(b"&")))
@@ -279,7 +275,6 @@ def test_reordering_or_resplitting_twilio_form_fields_keeps_the_same_event_id():
 def test_a_provider_gives_each_event_of_a_batched_webhook_its_own_id_and_isolates_a_malformed_one(
     kind, batch, ids
 ):
-    """Guards against events that are lost because they share a delivery."""
     events = kind(SENDGRID_KEY).read({}, batch)
     assert [event.id for event in events] == ids
     assert all(event.data in batch for event in events)
@@ -289,7 +284,6 @@ def test_a_provider_gives_each_event_of_a_batched_webhook_its_own_id_and_isolate
 
 
 def test_slack_interactions_and_slash_commands_are_parsed_as_events():
-    """Guards against a form that is rejected because it is not JSON."""
     slack = Slack("8f742231b10e8888abcd99yyyzzz85a5")
     click = (
         b"payload=%7B%22type%22%3A%22block_actions%22%2C%22user%22%3A%7B%22id%22%3A%22U1%22%7D%7D"
@@ -304,7 +298,7 @@ def test_slack_interactions_and_slash_commands_are_parsed_as_events():
 @pytest.mark.parametrize("kind", VENDORS)
 @pytest.mark.parametrize("given", [None, "", "short", ["", OLD]])
 def test_a_provider_with_a_weak_secret_can_be_constructed_but_fails_to_load(kind, given):
-    """Guards against an unset variable that lets anyone sign, or makes the import fail."""
+    """An unset variable must neither break the import nor let anyone sign."""
     vendor = kind(given, **({"url": "https://shop.example"} if kind.signs_url else {}))
     with pytest.raises(ConfigurationError, match=kind.name):
         vendor.load({})
@@ -351,7 +345,6 @@ def test_moving_the_boundary_between_twilios_signed_url_and_body_cannot_forge_a_
 
 
 def test_slack_url_verification_echoes_the_challenge():
-    """Guards against an endpoint that Slack does not accept."""
     slack = Slack("8f742231b10e8888abcd99yyyzzz85a5")
     requested = {
         "token": "Jhj5dZrVaK7ZwHHjRyZWjbDl",
@@ -366,7 +359,7 @@ def test_slack_url_verification_echoes_the_challenge():
 
 
 def test_a_custom_provider_can_be_defined_by_a_verify_and_a_read_function():
-    """Guards against a check whose result counts as true because it is not empty."""
+    """A result of the verification must not count as true only because it is not empty."""
     acme = Webhook(
         "acme",
         verify=lambda headers, body: headers.get("x-token") == "right" or "no",  # type: ignore[return-value]
@@ -386,7 +379,6 @@ def test_a_custom_provider_can_be_defined_by_a_verify_and_a_read_function():
     "body", [b"", b"[]", b"{}", b'{"id":null,"type":null}', b"\xff", b"[" * 99_999]
 )
 def test_an_unparsable_webhook_body_is_returned_with_its_raw_bytes_and_an_error(kind, body):
-    """Guards against an authentic delivery that causes an internal error."""
     (event,) = kind(OLD).read({}, body)
     assert event.error
     assert event.data == body
@@ -466,20 +458,17 @@ def test_an_unparsable_webhook_body_is_returned_with_its_raw_bytes_and_an_error(
 def test_each_provider_extracts_the_expected_event_fields_from_its_sample_delivery(
     vendor, headers, body, event
 ):
-    """Guards against an id that changes between deliveries, or that is no id of the event."""
     (read,) = vendor.read(lines(headers), body)
     assert replace(read, data=None) == event
 
 
 def test_provider_with_a_secret_signs_a_test_delivery_before_startup() -> None:
-    """Guards against tests that have to know how an application starts."""
     headers, body = Stripe("whsec_of_the_tests_0123456789").sign("charge.refunded", {}, "evt_1")
     assert "stripe-signature" in headers
     assert b"evt_1" in body
 
 
 def test_the_subject_template_builds_an_events_subject_from_its_payload_fields():
-    """Guards against events that cannot be found by an order's number, and against one rejected for it."""
     output = ["order/{metadata.order}", "invoice/{number}"]
     stripe = Stripe(OLD, subject=output)
 

@@ -35,7 +35,6 @@ DATABASES = ["postgres"]
 async def test_the_harness_runs_a_sync_application_and_raises_handler_errors_in_the_test(
     app_db: AppDb,
 ) -> None:
-    """Guards against a failing handler that a test takes for one that was not called."""
     sample_app = SampleApp(app_db)
 
     @sample_app.stripe.on("charge.refunded")
@@ -283,7 +282,6 @@ async def test_a_simulated_week_does_not_poll_an_effect_that_waits_for_an_operat
 @on_sqlite
 @pytest.mark.parametrize("framework", ["flask", "fastapi"])
 async def test_each_harness_receives_the_webhooks_posted_to_a_shared_app(app_db, framework):
-    """Guards against a receiver that keeps the connection of an earlier test."""
     engine = create_engine(app_db.url)
     landed = Landed("shop", sessionmaker(engine))
     stripe = landed.webhooks(Stripe("whsec_" + "k3Jx9Qw7" * 4))

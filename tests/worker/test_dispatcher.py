@@ -202,7 +202,6 @@ _ROWS_READ = """
 def test_the_claim_query_picks_the_same_tasks_as_a_reference_implementation_for_random_queues(
     app_db: AppDb,
 ):
-    """Guards against differences between the PostgreSQL function and its equivalent for SQLite."""
     for seed in range(25):
         rng = random.Random(seed)
         entries = [

@@ -187,7 +187,7 @@ async def run_keyed(app: Reminding, end: str) -> None:
 async def test_raw_commit_or_rollback_sql_in_an_idempotent_function_raises_and_stores_nothing(
     app_db, way
 ):
-    """Guards against rows that are committed without their key, and made again by the retry."""
+    """The rows would commit without their key, and a retry would duplicate them."""
     app = Reminding(app_db, way)
 
     async with app:
@@ -299,7 +299,6 @@ async def test_a_session_that_overrides_get_bind_still_writes_in_the_handlers_tr
 async def test_an_effect_enqueued_without_await_survives_the_rollback_of_a_later_savepoint(
     app_db, way
 ):
-    """Guards against rows that are committed without their effect."""
     async with Reminding(app_db, way) as app, app.sessions() as db:
         await db.execute(note("order"))
         app.remind.later(db, "kept")

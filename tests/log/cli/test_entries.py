@@ -44,7 +44,6 @@ def test_the_log_cli_reads_events_and_lists_aggregates(tmp_path, capsys):
 
 
 def test_log_read_prints_a_malformed_or_too_deeply_nested_json_value_as_a_string(tmp_path, capsys):
-    """Guards against one hostile event that keeps an operator from reading a log."""
     url = f"sqlite:///{tmp_path}/log.db"
     for value in ('"\\ud800"', "[" * 5_000):
         append(url, value)
@@ -54,7 +53,6 @@ def test_log_read_prints_a_malformed_or_too_deeply_nested_json_value_as_a_string
 
 
 def test_log_keygen_with_an_app_name_keeps_the_client_id_any_option_in_the_printed_entry(capsys):
-    """Guards against an option that is taken and then forgotten."""
     assert door.run(["log", "keygen", "gateway", "--app-name", "shop", "--client-id", "any"]) == 0
     out, err = capsys.readouterr()
     assert 'client_id = "any"\norganisation = "' in out

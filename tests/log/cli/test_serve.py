@@ -118,7 +118,7 @@ def test_a_server_diagnostic_is_logged_as_one_line_even_if_a_value_contains_a_ne
 
 
 def test_diagnostics_that_a_client_can_trigger_are_logged_at_most_once_per_second():
-    """Guards against a disk full of lines, written by a stranger who sends garbage."""
+    """A client must not be able to fill the disk."""
     out, clock = io.StringIO(), ManualClock(0)
     on_event = log_to(LogFormat.TEXT, clock, out=out)
     for _ in range(100):
@@ -167,7 +167,6 @@ async def test_the_log_server_stops_with_an_error_after_a_commit_with_an_unknown
 
 
 def test_keygen_prints_a_valid_callers_file_entry_for_a_name_that_contains_quotes(tmp_path, capsys):
-    """Guards against a callers' file that a Landed command has made unreadable."""
     assert door.run(["log", "keygen", 'the "new" till']) == 0
     path = tmp_path / "callers.toml"
     path.write_text(capsys.readouterr().out)
@@ -181,7 +180,6 @@ def test_keygen_prints_a_valid_callers_file_entry_for_a_name_that_contains_quote
 async def test_the_server_reloads_its_tls_certificate_even_if_the_callers_file_is_invalid(
     tmp_path, monkeypatch
 ):
-    """Guards against a certificate that runs out because of a mistake in another file."""
     monkeypatch.setattr(cli_serve, "FILES_EVERY_S", 0.01)
     callers, certificate = tmp_path / "callers.toml", tmp_path / "cert.pem"
     callers.write_text("[till]\ncertificate = 'till'\nclient_id = 'any'\n")
@@ -207,7 +205,6 @@ async def test_the_server_reloads_its_tls_certificate_even_if_the_callers_file_i
 def test_the_server_requires_tls_client_ca_at_startup_if_callers_use_client_certificates(
     tmp_path, capsys
 ):
-    """Guards against a server that starts and then turns away everybody in its file."""
     callers = tmp_path / "callers.toml"
     callers.write_text("[till]\ncertificate = 'till'\nclient_id = 'any'\n")
     listen = f"unix:{tmp_path}/log"

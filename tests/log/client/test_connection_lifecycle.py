@@ -157,7 +157,6 @@ async def test_a_write_still_pending_when_the_pools_close_grace_period_ends_has_
 
 
 async def test_closing_the_pool_during_a_handshake_leaks_no_connection(monkeypatch):
-    """Guards against an orphaned connection: it has connected, and no pool holds it."""
     node = HostileNode()
     take = PoolConnection.buffer_updated
 

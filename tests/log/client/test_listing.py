@@ -22,7 +22,7 @@ SMALL_PAGES = Limits(max_response_size=2_000)
 async def test_listing_the_logs_aggregates_returns_each_existing_aggregate_once_with_its_latest_version(
     place: str,
 ) -> None:
-    """Guards against an item that is lost, or returned twice, at the end of a page."""
+    """This includes the boundaries between pages."""
     async with log_in(place, SMALL_PAGES) as (log, _scene):
         for seq in range(1, 4):
             for number in range(1, 40):
@@ -39,7 +39,6 @@ async def test_listing_the_logs_aggregates_returns_each_existing_aggregate_once_
 async def test_the_log_server_lists_organisations_and_aggregate_types_over_the_wire_protocol() -> (
     None
 ):
-    """Guards against a published client that lists what there is, and finds nothing."""
     async with running() as scene, dial(scene.port) as peer:
         await peer.ask(write(1, 1))
         assert await peer.ask(ListOrgs()) == ListedOrgs(((ORG,),), None)

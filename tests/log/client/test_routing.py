@@ -264,8 +264,6 @@ async def test_feed_and_info_calls_raise_no_feed_error_on_a_node_without_a_chang
 
 @pytest.mark.parametrize("rejection", [farewell(), fin(), rst(), half_close()])
 async def test_the_pool_falls_back_to_protocol_version_3_for_an_older_node(rejection):
-    """Guards against a pool that works with one release of the server only."""
-
     def only_version_3(line, received):
         (reply(Identified()) if received.version.number == 3 else rejection)(line, received)
 

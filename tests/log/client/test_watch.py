@@ -46,7 +46,7 @@ async def reported(batches, count: int) -> list[int]:
 
 @each
 async def test_watching_an_aggregate_yields_existing_and_then_new_events(place: str) -> None:
-    """Guards against a gap, or a repeat, where reading ends and waiting begins."""
+    """The switch from reading to waiting must neither skip nor repeat an event."""
     async with log_in(place) as (log, _scene):
         watchers = [log.watch(key(1)) for _ in range(20)]
         waiting = [asyncio.create_task(reported(batches, 6)) for batches in watchers]
@@ -66,7 +66,6 @@ async def test_watching_an_aggregate_yields_existing_and_then_new_events(place: 
 
 
 async def test_watching_an_aggregate_resumes_after_a_lost_connection() -> None:
-    """Guards against a watcher that stays silent after its server has gone."""
     async with log_in("behind a server") as (log, scene):
         batches = log.watch(key(1))
         await log.write(write(1, 1))
@@ -79,7 +78,6 @@ async def test_watching_an_aggregate_resumes_after_a_lost_connection() -> None:
 
 
 async def test_watching_an_aggregate_raises_when_the_log_server_shuts_down() -> None:
-    """Guards against a watcher that waits indefinitely for changes that cannot come."""
     async with log_in("behind a server") as (log, scene):
         batches = log.watch(key(1))
         await log.write(write(1, 1))
@@ -95,7 +93,6 @@ async def test_watching_an_aggregate_raises_when_the_log_server_shuts_down() -> 
 async def test_watching_an_aggregate_raises_after_it_is_deleted_recreated_or_trimmed(
     place: str,
 ) -> None:
-    """Guards against a state that misses events which its reader never received."""
     async with log_in(place) as (log, _scene):
         for number in (1, 2, 3):
             for seq in range(1, 4):
@@ -121,7 +118,6 @@ async def test_watching_an_aggregate_raises_after_it_is_deleted_recreated_or_tri
 async def test_watching_an_aggregate_retries_reads_that_the_log_temporarily_rejects(
     rejection: LogResponse, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Guards against watchers that all end when a database starts again, or another node writes."""
     async with log_in("in process") as (log, scene):
         await log.write(write(1, 1))
         submit, left = scene.engine.submit, [rejection] * 3
@@ -140,7 +136,6 @@ async def test_watching_an_aggregate_retries_reads_that_the_log_temporarily_reje
 
 
 async def test_watching_an_aggregate_raises_if_a_delete_and_recreate_were_missed() -> None:
-    """Guards against a state made of two lives of one aggregate."""
     async with log_in("in process") as (log, _scene):
         await log.write(write(1, 1))
         batches = log.watch(key(1))

@@ -113,7 +113,7 @@ async def test_an_error_in_a_business_rule_is_raised_before_anything_is_sent() -
 async def test_a_command_raises_before_writing_if_its_request_hash_differs_from_that_of_its_events() -> (
     None
 ):
-    """Guards against retries that are rejected as different requests, but only in another process."""
+    """Otherwise another process would reject the retry as a different request."""
     async with fleet(1) as it:
         (a,) = it.replicas
         command = Command.on(

@@ -40,7 +40,6 @@ def test_a_dashed_uuid_idempotency_key_in_any_letter_case_becomes_the_event_id()
 
 
 def test_a_non_uuid_idempotency_key_maps_to_the_same_event_id_under_any_client_id() -> None:
-    """Guards against old requests that are carried out again because the client id was changed."""
     identity = ServiceIdentity.from_config(SERVICE)
     assert identity.event_id_of("abc") == UUID("33f1ba3a-ea55-5cdc-b785-d7c8d1e9413a")
     undashed = "8e03978e40d543e8bc936894a57f9324"

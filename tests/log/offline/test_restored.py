@@ -34,7 +34,6 @@ def test_sync_infers_a_restore_from_backup_if_the_log_holds_a_different_event_at
 
 
 def test_queued_events_count_as_committed_only_up_to_the_last_one_found_in_the_log():
-    """Guards against taking silence for a yes."""
     sent = run(1, 2, 3, attempted_seq=2)
     assert classify_taken(sent, 2, {}) == NotVisible()
     assert classify_taken(sent, 2, {1: EventId(UUID(int=1))}) == ConfirmedRun(sent, 1)
@@ -53,7 +52,6 @@ async def restored(device: Device, log) -> None:
 
 
 async def test_a_queue_restored_from_backup_renumbers_new_events_whose_sequences_are_taken():
-    """Guards against a device that waits for its user after a restore."""
     async with world() as (device, log):
         await restored(device, log)
         assert await device.put("new", "newer") == [3, 4], "the counter went back"
@@ -102,7 +100,6 @@ async def test_a_restored_queue_does_not_duplicate_events_that_were_synced_after
 
 
 async def test_cloned_queues_end_up_with_different_client_ids_and_lose_no_event():
-    """Guards against two devices that keep taking each other's sequence numbers. Neither loses anything."""
     async with world() as (device, log):
         await device.put("1")
         await device.queue.sync(log)
@@ -131,7 +128,6 @@ async def test_cloned_queues_end_up_with_different_client_ids_and_lose_no_event(
 
 
 async def test_the_queue_loses_no_event_when_another_writer_uses_its_client_id():
-    """Guards against an application that read the identity in the log, and takes the numbers of pending events."""
     async with world() as (device, log):
         await device.put("mine", "mine too")
         stranger = Event.new(1, b"not mine", client_seq=2, event_id=UUID(int=9))
@@ -157,7 +153,7 @@ async def test_a_restored_queue_stops_syncing_an_aggregate_if_a_log_trim_hides_a
 
 
 async def test_a_restored_queue_keeps_its_client_id_until_an_event_with_unknown_outcome_is_abandoned():
-    """Guards against a new identity under which the log would take that event for a new one."""
+    """Under a new client id, the log would accept that event again."""
     async with world() as (device, log):
         await restored(device, log)
         await device.put("may be there")
@@ -173,7 +169,6 @@ async def test_a_restored_queue_keeps_its_client_id_until_an_event_with_unknown_
 
 
 async def test_a_restored_queue_marks_no_event_synced_that_it_cannot_find_in_the_log():
-    """Guards against "synced" for events that are nowhere, after a restore and a trimmed history."""
     async with world() as (device, log):
         backup = device.copy_of_disk()
         await device.put("1", "2")
@@ -190,7 +185,6 @@ async def test_a_restored_queue_marks_no_event_synced_that_it_cannot_find_in_the
 
 
 async def test_resending_an_event_that_was_trimmed_from_the_log_raises_outcome_unknown():
-    """Guards against classifying an event as foreign or new when its history is trimmed."""
     async with world() as (_, log):
         writer = SequencedWriter(log, client_id=CLIENT)
         sent = {"sequence": Sequence.from_upstream(1), "event_id": UUID(int=1)}

@@ -150,7 +150,7 @@ async def test_sync_resends_an_aggregates_events_after_the_aggregate_is_unblocke
 async def test_sync_retries_instead_of_blocking_when_the_server_does_not_recognize_the_device(
     rejection,
 ):
-    """Guards against a mistake in a server's file after which an operator must visit every device."""
+    """A mistake in the server's configuration must not need an operator at every device."""
     async with world() as (device, log):
         await device.put("a")
         log.on_write(Respond(rejection))
@@ -247,7 +247,6 @@ async def test_sync_batches_are_limited_by_event_count_and_by_bytes():
 
 
 async def test_sync_commits_earlier_events_even_if_sending_a_later_event_always_breaks_the_connection():
-    """Guards against smaller events that are stuck behind one that makes the server disconnect."""
     async with world() as (device, log):
         await device.put("1", "2", "large", "4")
         for _ in range(2):
@@ -287,7 +286,6 @@ def test_a_sync_policy_whose_first_backoff_exceeds_its_maximum_backoff_raises_va
 
 
 async def test_two_syncs_of_one_queue_send_each_event_once_and_in_order():
-    """Guards against a second loop, an event added while the first one is repeated, and errors."""
     async with world() as (device, log):
         await device.put("1", "2", "3", "4", "5")
         log.on_write(*[Respond(ConnectFailedError("no"))] * 3)
@@ -306,7 +304,6 @@ async def test_two_syncs_of_one_queue_send_each_event_once_and_in_order():
 async def test_an_event_sent_but_not_marked_synced_before_a_crash_is_resent_and_commits_once(
     dies_at,
 ):
-    """Guards against a kill after any of five events."""
     async with world(limits=QueueLimits(run_events_max=1)) as (device, log):
         await device.put("1", "2", "3", "4", "5")
         pauses = [log.pause("after_send") for _ in range(dies_at)]

@@ -268,7 +268,6 @@ def test_a_queue_store_can_be_closed_twice_and_raises_when_used_afterwards(tmp_p
 
 
 def test_a_save_fails_if_the_queues_files_were_removed(tmp_path):
-    """Guards against "saved" for an event that goes into a file without a name."""
     path = tmp_path / "q.db"
     with DeviceQueue.open(path) as queue:
         queue.enqueue(NOTES, 1, b"kept")
@@ -281,7 +280,6 @@ def test_a_save_fails_if_the_queues_files_were_removed(tmp_path):
 
 
 def test_only_the_owning_os_user_can_read_the_queue_files(tmp_path):
-    """Guards against events that every user of the machine can read."""
     with DeviceQueue.open(tmp_path / "q.db") as queue:
         queue.enqueue(NOTES, 1, b"private")
         assert {each.stat().st_mode & 0o777 for each in tmp_path.iterdir()} == {0o600}

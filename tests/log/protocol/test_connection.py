@@ -186,7 +186,7 @@ def test_an_invalid_header_closes_the_connection_before_its_body_is_read(head, r
     ],
 )
 def test_an_oversized_request_gets_a_protocol_error_response(type, length):
-    """Guards against a client that treats the silence as unknown, and resends indefinitely."""
+    """Without a response, the client would resend it indefinitely."""
     violation = server_after(header(type=type, length=length)).next_request()
     assert violation.farewell == PROTOCOL_ERROR
     assert "the limit is" in violation.reason
@@ -309,7 +309,6 @@ def test_identify_credentials_never_appear_in_a_request_or_violation_repr():
 def test_a_request_with_too_many_items_is_rejected_before_they_are_allocated(
     events, aggregates, words, version
 ):
-    """Guards against one request of a few megabytes that keeps a server busy for seconds."""
     few = (Event.new(1, b"", client_seq=0, event_id=None),) * events
     keys = [AggregateKey(UUID(int=0), UUID(int=0), UUID(int=n)) for n in range(aggregates)]
     requested = Write(

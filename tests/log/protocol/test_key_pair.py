@@ -22,7 +22,6 @@ SIGNED_MS = int(PROOF.nonce)
 
 
 def test_a_valid_identity_proof_yields_the_client_id_derived_from_its_public_key():
-    """Guards against a client that has another id on another server."""
     public = verify_proof(PROOF, SIGNED_MS)
     assert client_id_of(public) == named("res_identify_no_dict").value.client_id
 
@@ -46,7 +45,7 @@ def test_an_expired_or_modified_identity_proof_is_rejected(changes, after_ms, co
 
 @pytest.mark.parametrize("bits", [2048, 2056])
 def test_an_identity_proof_with_an_oversized_rsa_key_or_exponent_is_rejected(bits):
-    """Guards against callers who choose a key that keeps a server busy: a long one, or a long exponent."""
+    """Verifying such a key would take too much CPU time."""
     key = rsa.generate_private_key(65_537, bits)
     if bits == 2048:  # the two exponents change places
         its = key.private_numbers()

@@ -65,7 +65,6 @@ def rejected(words: str) -> Iterator[None]:
 
 
 async def test_a_caller_can_write_only_under_its_own_client_id(tmp_path):
-    """Guards against a till that books under another till's name."""
     async with running(host=str(tmp_path / "log"), access=Access(callers(tmp_path))) as scene:
         url = f"landed+unix://{scene.server.host}"
         async with await landed.log.connect(url, api_key=KEY) as log:
@@ -82,7 +81,6 @@ async def test_a_caller_can_write_only_under_its_own_client_id(tmp_path):
 async def test_a_key_pair_caller_is_authenticated_only_with_the_matching_private_key(
     tmp_path, capsys
 ):
-    """Guards against a caller that is let in for knowing what anybody may know."""
     mine, other = (new_key_pair(tmp_path / name) for name in ("mine.pem", "other.pem"))
     pair = KeyPair(mine.read_bytes())
     assert door.run(["log", "keygen", "till", "--public-key", str(mine)]) == 0
@@ -153,7 +151,6 @@ async def test_trimming_and_deleting_need_a_right_that_a_key_lacks_by_default(
 def test_an_unregistered_public_key_is_rejected_without_checking_its_signature(
     tmp_path, monkeypatch
 ):
-    """Guards against strangers who keep a server busy with signatures."""
     access = Access(callers(tmp_path))
     monkeypatch.setattr("landed.log.server.access.verify_proof", None)
     stranger = base64.b64encode(b"a public key").decode()
@@ -179,7 +176,6 @@ async def test_a_read_only_caller_cannot_write(tmp_path):
 
 
 async def test_a_caller_cannot_access_another_organisations_aggregates(tmp_path):
-    """Guards against one tenant that reads, changes or lists what another one has."""
     elsewhere = Access(callers(tmp_path, organisation=str(OTHER), may="delete"))
     async with running(host=str(tmp_path / "log"), access=elsewhere) as scene:
         url = f"landed+unix://{scene.server.host}"
@@ -212,7 +208,6 @@ async def test_a_caller_with_an_unknown_key_is_rejected_and_disconnected(tmp_pat
 
 
 async def test_a_request_before_authentication_is_not_executed(tmp_path):
-    """Guards against a server that checks the key only after it has served a request."""
     async with (
         running(access=Access(callers(tmp_path))) as scene,
         dial(scene.port) as peer,
@@ -224,7 +219,6 @@ async def test_a_request_before_authentication_is_not_executed(tmp_path):
 
 
 async def test_revoking_an_api_key_closes_the_connections_that_use_it(tmp_path):
-    """Guards against a stolen key that works as long as its thief stays connected."""
     path = callers(tmp_path)
     access = Access(path)
     async with running(host=str(tmp_path / "log"), access=access) as scene:
@@ -240,7 +234,6 @@ async def test_revoking_an_api_key_closes_the_connections_that_use_it(tmp_path):
 
 
 async def test_mutual_tls_identifies_the_caller_and_verifies_both_sides(tmp_path):
-    """Guards against a server that anybody can play, and clients that anybody can play."""
     authority, stranger = Authority(tmp_path), Authority(tmp_path, "stranger")
     server = authority.issue("log.example")
     tls = server_context(server, server, client_ca=authority.ca)
@@ -268,7 +261,7 @@ async def test_mutual_tls_identifies_the_caller_and_verifies_both_sides(tmp_path
 
 
 async def test_the_server_closes_connections_whose_tls_handshake_times_out(tmp_path):
-    """Guards against connections that no limit counts, since they are none yet."""
+    """The connection limit does not count them yet."""
     async with tls_running(tmp_path, handshake_timeout_s=0.2) as scene:
         with silent(scene.port, 50) as clients:
             for one in clients:
@@ -279,7 +272,6 @@ async def test_the_server_closes_connections_whose_tls_handshake_times_out(tmp_p
 async def test_the_server_closes_the_oldest_connections_when_too_many_tls_handshakes_are_pending(
     tmp_path, limit
 ):
-    """Guards against strangers who hold every descriptor of the server with handshakes they never finish."""
     async with tls_running(tmp_path, handshake_timeout_s=600, **{limit: 20}) as scene:
         with silent(scene.port, 64) as clients:
             url = f"landed+tls://127.0.0.1:{scene.port}"
@@ -294,7 +286,6 @@ async def test_the_server_closes_the_oldest_connections_when_too_many_tls_handsh
 async def test_a_server_out_of_file_descriptors_pauses_before_accepting_again(
     tmp_path, monkeypatch
 ):
-    """Guards against a loop that does nothing but fail to accept."""
     async with tls_running(tmp_path) as scene:
         loop = asyncio.get_running_loop()
         tried = []
@@ -339,7 +330,7 @@ def silent(port: int, count: int) -> Iterator[list[socket.socket]]:
 def test_the_server_maps_a_client_ip_address_to_its_network_for_per_address_limits(
     address, network
 ):
-    """Guards against a host that has more IPv6 addresses than the server has places."""
+    """One host can have more IPv6 addresses than the server allows connections."""
     assert network_of(address) == network
 
 
@@ -362,7 +353,6 @@ def test_an_invalid_callers_file_is_rejected_at_startup(tmp_path, lines, words):
 
 
 def test_a_callers_file_writable_by_other_users_is_rejected(tmp_path):
-    """Guards against a user of the machine who lets himself in."""
     path = callers(tmp_path)
     path.chmod(0o664)
     with pytest.raises(ConfigurationError, match="chmod go-w"):
@@ -382,7 +372,6 @@ def test_only_the_owner_and_group_can_connect_to_a_socket_file(tmp_path):
 
 
 def test_binding_a_unix_socket_path_that_is_in_use_raises(tmp_path):
-    """Guards against a server that removes a socket because it could not connect to it."""
     from landed._internal.sockets import bind_unix
 
     path = str(tmp_path / "log")
@@ -394,7 +383,6 @@ def test_binding_a_unix_socket_path_that_is_in_use_raises(tmp_path):
 
 
 async def test_the_server_keeps_its_old_tls_certificate_if_the_new_one_fails_to_load(tmp_path):
-    """Guards against a server that rejects all connections after a mistake in a file."""
     authority = Authority(tmp_path)
     old, new = authority.issue("log.example"), authority.issue("renewed.example")
     tls = server_context(old, old)
@@ -407,7 +395,6 @@ async def test_the_server_keeps_its_old_tls_certificate_if_the_new_one_fails_to_
 
 
 async def test_a_large_request_from_an_unauthenticated_caller_holds_no_server_memory(tmp_path):
-    """Guards against strangers who fill the memory that all requests share."""
     async with (
         running(access=Access(callers(tmp_path))) as scene,
         dial(scene.port) as stranger,
@@ -424,7 +411,6 @@ async def test_a_large_request_from_an_unauthenticated_caller_holds_no_server_me
 async def test_callers_that_failed_authentication_do_not_keep_a_valid_caller_out_at_the_connection_limit(
     tmp_path,
 ):
-    """Guards against strangers who are rejected once, and keep the connections of known callers."""
     limits = Limits(connections_max=2, drain_timeout_s=60)
     async with (
         running(limits, access=Access(callers(tmp_path))) as scene,
@@ -438,7 +424,6 @@ async def test_callers_that_failed_authentication_do_not_keep_a_valid_caller_out
 
 
 async def test_an_unresponsive_idle_tls_client_is_dropped_once_and_idle_checks_continue(tmp_path):
-    """Guards against one idle client over TLS who ends the time limits of all connections."""
     authority = Authority(tmp_path)
     server = authority.issue("log.example")
     limits = Limits(idle_timeout_s=0.1, drain_timeout_s=0.1)
@@ -460,7 +445,6 @@ async def test_an_unresponsive_idle_tls_client_is_dropped_once_and_idle_checks_c
 
 @pytest.mark.parametrize("key", ["", "A" * 2000, f"{KEY}\n"])
 async def test_a_malformed_api_key_is_rejected_before_connecting(key):
-    """Guards against a pool that dials on and on with a key that does not fit into a request."""
     with pytest.raises(ConfigurationError, match="must be one line"):
         await landed.log.connect("landed+tls://127.0.0.1:1", api_key=key)
 

@@ -229,7 +229,6 @@ async def test_a_connection_beyond_the_connection_limit_is_closed_immediately():
 
 
 async def test_at_the_connection_limit_a_new_client_replaces_one_that_sent_no_request():
-    """Guards against a stranger who opens connections, sends nothing, and so keeps all others out."""
     async with running(Limits(connections_max=3)) as scene, dial(scene.port) as requesting:
         await requesting.ask(Probe())
         async with dial(scene.port) as silent, dial(scene.port), dial(scene.port) as late:
@@ -239,7 +238,6 @@ async def test_at_the_connection_limit_a_new_client_replaces_one_that_sent_no_re
 
 
 async def test_a_client_with_expensive_writes_is_throttled_without_delaying_other_clients():
-    """Guards against one client whose writes of thousands of tiny events keep everybody else waiting."""
     async with running() as scene, dial(scene.port) as greedy, dial(scene.port) as modest:
         events = [event(0, b"") for _ in range(16_000)]
         large = [
@@ -258,8 +256,6 @@ async def test_a_client_with_expensive_writes_is_throttled_without_delaying_othe
 async def test_an_exception_while_submitting_pipelined_writes_releases_their_reserved_memory(
     monkeypatch,
 ):
-    """Guards against a server that has less room after every such fault."""
-
     def fail(write, done):
         done(Busy())
         raise RuntimeError("a fault of ours")

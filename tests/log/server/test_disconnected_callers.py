@@ -64,7 +64,6 @@ async def settled(peer, request):
 
 
 async def test_clients_are_not_dropped_as_idle_after_the_server_process_was_suspended(monkeypatch):
-    """Guards against a reset for requests that came while the process was stopped, or its machine slept."""
     async with running(Limits(idle_timeout_s=5)) as scene, dial(scene.port) as peer:
         await peer.ask(Probe())
         loop = asyncio.get_running_loop()

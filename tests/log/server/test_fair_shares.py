@@ -74,7 +74,6 @@ async def time_taken(greedy: list[Peer], modest: Peer | None) -> float:
 async def test_a_caller_with_many_connections_is_throttled_only_while_another_caller_is_active(
     tmp_path,
 ):
-    """Guards against a caller who multiplies what he gets by the number of his connections."""
     async with (
         running(access=access(tmp_path, greedy=0, modest=0)) as scene,
         AsyncExitStack() as stack,
@@ -89,7 +88,6 @@ async def test_a_caller_with_many_connections_is_throttled_only_while_another_ca
 async def test_callers_of_one_organisation_are_throttled_together_while_another_organisation_is_active(
     tmp_path,
 ):
-    """Guards against a tenant who slows another one by having many keys."""
     names = {f"key{number}": 1 for number in range(8)}
     async with (
         running(access=access(tmp_path, **names, modest=2)) as scene,
@@ -115,7 +113,6 @@ async def flood(peer: Peer) -> None:
 
 
 async def test_at_the_connection_limit_the_caller_with_the_most_connections_loses_one(tmp_path):
-    """Guards against one caller who takes all connections and locks out the others."""
     limits = Limits(connections_max=8)
     async with (
         running(limits, access=access(tmp_path, greedy=0, modest=0)) as scene,
@@ -131,7 +128,6 @@ async def test_at_the_connection_limit_the_caller_with_the_most_connections_lose
 
 
 async def test_rejections_deletes_and_trims_are_logged_with_caller_and_target(tmp_path):
-    """Guards against a delete whose caller is not recorded."""
     async with (
         running(access=access(tmp_path, till=1)) as scene,
         AsyncExitStack() as stack,

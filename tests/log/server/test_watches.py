@@ -57,7 +57,6 @@ async def heard(peer: Peer) -> bytes:
 
 
 async def test_a_watcher_receives_changes_and_keep_alives() -> None:
-    """Guards against a published client that waits for news which never come."""
     async with running() as scene, dial(scene.port) as peer, dial(scene.port) as writer:
         await writer.ask(write(1, 1))
         await peer.send(WatchChanges(ids=frozenset({key(1).id})))
@@ -79,7 +78,6 @@ async def test_a_watcher_receives_changes_and_keep_alives() -> None:
 
 
 async def test_a_watch_reports_a_recreated_aggregate_as_deleted_then_created_then_written() -> None:
-    """Guards against a client that takes an aggregate for gone, since several changes came together."""
     async with running() as scene, dial(scene.port) as peer, dial(scene.port) as writer:
         await peer.send(WatchChanges(latency_ms=1_000))
         assert await heard(peer) == frame()
@@ -96,7 +94,6 @@ async def test_a_watch_reports_a_recreated_aggregate_as_deleted_then_created_the
 
 
 async def test_a_watcher_that_sends_data_or_disconnects_is_removed() -> None:
-    """Guards against a server that works for those who are gone."""
     async with running() as scene, dial(scene.port) as peer, dial(scene.port) as other:
         for each in (peer, other):
             await each.send(WatchChanges())
@@ -121,7 +118,6 @@ async def test_the_server_rejects_a_watch_with_an_unknown_log_partition_or_too_l
 async def test_a_watch_is_rejected_as_busy_while_all_watch_filters_together_exceed_the_size_limit(
     monkeypatch,
 ) -> None:
-    """Guards against a request of some megabytes that takes half a gigabyte for as long as it is connected."""
     monkeypatch.setattr("landed.log.server.state.NAMES_MAX", 3)
     wanted = WatchChanges(orgs=frozenset({key(1).org}), ids=frozenset({key(1).id, key(2).id}))
     async with running() as scene, dial(scene.port) as late:

@@ -34,7 +34,6 @@ def known(head: Head) -> UncommittedState:
 
 
 def test_fast_path_write_validation_agrees_with_full_validation():
-    """Guards against a second way in that has rules of its own."""
     taken = 0
     heads = (
         NEVER,

@@ -52,7 +52,6 @@ def gift_cards(
 def test_the_gift_card_example_applies_each_request_once_on_every_log_storage_engine(
     gift_cards: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Guards against a log on which a key gets another response than on the others."""
     test_examples.test_gift_cards(monkeypatch)
     seen = gift_cards.store.load_sync(gift_cards.cards["b"]).state
     assert (seen.status, seen.cents) == ("void", 0)
@@ -68,7 +67,6 @@ def count_entries(db: Session) -> int:
 def test_application_tables_and_the_aggregate_log_share_one_postgres_database(
     postgres_place: LogDatabase,
 ) -> None:
-    """Guards against an application on PostgreSQL that has to name its database twice, or without a password."""
     sockets = postgres_place.cluster.sockets
     url = f"postgresql+psycopg://postgres:s3cret@/{postgres_place.new_database()}?host={sockets}"
     engine = create_engine(url)

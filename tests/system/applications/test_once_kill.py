@@ -87,7 +87,6 @@ def servers(url):
 async def test_each_key_has_at_most_one_order_and_run_always_recovers_despite_server_kills(
     request, tmp_path, kind, driver, keys
 ):
-    """Guards against a key that is kept apart from its rows: a kill between the two would double them."""
     url = wal_url(tmp_path / "shop.sqlite")
     if kind == "postgres":
         cluster = request.getfixturevalue("postgres_cluster")

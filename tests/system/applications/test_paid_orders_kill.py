@@ -25,7 +25,6 @@ LIFE_S = 0.5
 async def test_each_order_is_charged_under_one_idempotency_key_and_emailed_at_most_once_despite_kills(
     tmp_path: Path, orders: int, kills: int
 ) -> None:
-    """Guards against a charge, or a mail, that is made again by the life after."""
     keys: dict[str, set[str]] = collections.defaultdict(set)
     requested = 0
 

@@ -30,7 +30,6 @@ def press(place: Locator, name: str) -> None:
 def test_the_first_of_two_operators_resolving_the_same_incident_wins(
     shop: Shop, visit: Visit
 ) -> None:
-    """Guards against a card that is charged again because a second operator did not see the first decision."""
     shop.ask(77)
     ann, bob = visit(shop.url), visit(shop.url, who="bob")
     bob.route("**/api/live", lambda route: route.abort())  # Bob's page gets no updates
@@ -54,7 +53,6 @@ def test_the_first_of_two_operators_resolving_the_same_incident_wins(
 def test_resolving_an_incident_applies_once_when_the_page_retries_after_lost_responses(
     shop: Shop, visit: Visit
 ) -> None:
-    """Guards against a page that breaks the promise of the product that it belongs to."""
     shop.ask(78)
     page = visit(shop.url)
     page.route("**/api/live", lambda route: route.abort())  # or the page would hear of it that way
@@ -100,7 +98,6 @@ def test_a_card_shows_its_payload_only_for_a_reason(shop: Shop, visit: Visit) ->
 
 
 def test_an_incident_can_be_resolved_by_keyboard_alone(shop: Shop, visit: Visit) -> None:
-    """Guards against a focus that is lost when buttons change, and a way back that is not there."""
     shop.ask(79)
     page = visit(shop.url)
     incident = card(page, "order/79")
@@ -122,7 +119,6 @@ def test_an_incident_can_be_resolved_by_keyboard_alone(shop: Shop, visit: Visit)
 def test_the_dashboard_lists_a_devices_rejected_event_and_lets_an_operator_retry_it(
     shop: Shop, visit: Visit
 ) -> None:
-    """Guards against a blocked device that goes unnoticed."""
     shop.till.sell(5521, 5522, 5523)
     page = visit(shop.url)
     incident = card(page, "till-4/1 cannot be sent")
@@ -143,7 +139,6 @@ def test_the_dashboard_lists_a_devices_rejected_event_and_lets_an_operator_retry
 def test_an_operator_retries_all_failed_events_of_an_incident_with_one_click(
     tmp_path: Path, visit: Visit
 ) -> None:
-    """Guards against events that a buggy release leaves behind, and a page that is dead after a restart."""
     buggy = Shop(tmp_path)
     with served(buggy) as url:
         buggy.fail(20)
@@ -177,7 +172,6 @@ def test_an_operator_retries_all_failed_events_of_an_incident_with_one_click(
 def test_the_dashboard_pages_pass_accessibility_checks(
     tmp_path: Path, visit: Visit, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Guards against pages that a phone, a keyboard or a screen reader cannot use, in all their states."""
     monkeypatch.setenv("LANDED_DEV", "1")
     shop = Shop(tmp_path)
     with served(shop) as url:

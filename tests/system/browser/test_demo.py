@@ -37,7 +37,6 @@ def press(page: Page, name: str) -> None:
 def test_a_lost_response_duplicates_a_demo_deposit_without_landed_but_not_with_landed(
     demo: str, visit: Visit
 ) -> None:
-    """Guards against a first page that only describes the behavior: both services are real."""
     page = visit(demo)  # the service still starts: the press waits for it
     plain = page.get_by_role("region", name="Without Landed")
     landed = page.get_by_role("region", name="The same service with Landed")
@@ -63,7 +62,6 @@ def test_a_lost_response_duplicates_a_demo_deposit_without_landed_but_not_with_l
 def test_the_demo_payments_page_charges_once_and_lets_an_operator_resolve_an_unknown_outcome(
     demo: str, visit: Visit
 ) -> None:
-    """Guards against a page of payments that only draws them: the bank's own books are shown."""
     page = visit(f"{demo}/payments")
     press(page, "Pay for an order")
     expect(page.locator("#verdict")).to_contain_text("The card was charged once.")
@@ -82,7 +80,6 @@ def test_the_demo_payments_page_charges_once_and_lets_an_operator_resolve_an_unk
 def test_the_demo_applies_each_money_transfer_once_when_a_replica_and_the_log_server_are_killed(
     demo: str, visit: Visit
 ) -> None:
-    """Guards against a demo whose money is right only as long as nothing happens."""
     page = visit(f"{demo}/fleet")
     page.get_by_role("button", name="Make 50 transfers").click()
     expect(page.locator("#verdict")).to_contain_text(re.compile("[1-9].* of 50 transfers"))
@@ -98,7 +95,6 @@ def test_the_demo_applies_each_money_transfer_once_when_a_replica_and_the_log_se
 def test_the_demos_two_phones_show_the_same_list_after_the_offline_one_reconnects(
     demo: str, visit: Visit
 ) -> None:
-    """Guards against a demo whose offline phones are only drawn."""
     page = visit(f"{demo}/phones")
     ann, ben, log = (
         page.get_by_role("region", name=name) for name in ("Ann's phone", "Ben's phone", "The log")

@@ -129,7 +129,7 @@ async def test_the_balancer_returns_502_and_does_not_resend_when_a_replica_sends
 
 
 async def test_a_request_with_a_foreign_host_header_reaches_no_replica():
-    """Guards against DNS rebinding, by which another site could spend its visitors' money."""
+    """This prevents DNS rebinding."""
     async with balancing(responding) as bench:
         request = post().replace(b"Host: 127.0.0.1", b"Host: evil.example")
         assert b" 421 " in (await send(bench.port, request)).partition(b"\r\n")[0]

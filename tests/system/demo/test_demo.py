@@ -74,7 +74,6 @@ def charges(process: Process, order: int) -> list[bool]:
 def test_the_demo_survives_lost_responses_and_kills_and_cleans_up(
     tmp_path,
 ):
-    """Guards against a demo that breaks its own promises when a visitor tries to break it."""
     ada = f"/api/accounts/{ADA}/deposit"
     with demo(tmp_path) as running:
         assert running.line == f"{READY}{running.port}"

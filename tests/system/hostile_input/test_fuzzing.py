@@ -226,7 +226,6 @@ def send(port: int, data: bytes, *, is_patient: bool) -> None:
 def test_every_server_port_still_responds_to_a_valid_request_after_fuzzed_input(
     tmp_path: Path, request: pytest.FixtureRequest, seconds: int
 ) -> None:
-    """Guards against bytes that end a process, or stop it from serving."""
     seed = random.randrange(2**32) if seconds > 2 else 1
     rng = random.Random(seed)
     sent = 0

@@ -140,7 +140,6 @@ ATTACKS = (
 async def test_the_log_server_disconnects_attackers_and_keeps_serving_other_clients(
     door: Door, attack: Callable[[Door], Awaitable[None]], count: int
 ) -> None:
-    """Guards against a client that need not even be known to stop a server for all others."""
     _, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
     url = f"landed+tls://127.0.0.1:{door.serving.port}"
@@ -168,7 +167,6 @@ def peak_kib(pid: int) -> int:
 async def test_log_server_memory_is_bounded_with_unfinished_requests_and_unread_responses(
     tmp_path: Path,
 ) -> None:
-    """Guards against clients that fill the memory with unfinished requests or unread responses."""
     large = write(1, value=bytes(15 * MIB))
     with Serving(f"sqlite:///{tmp_path}/log.db") as serving:
         peers = []

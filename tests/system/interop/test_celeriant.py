@@ -111,7 +111,6 @@ def event(seq: int, value: bytes = b"x") -> Event:
 async def test_the_log_client_works_with_a_celeriant_server_except_for_the_change_feed(
     server: str,
 ) -> None:
-    """Guards against a client that understands its own server only."""
     async with serving(server) as url, await connect(url) as log:
         key = new_key()
 
@@ -225,7 +224,6 @@ async def test_replicas_share_a_postgres_projection_although_the_server_has_no_l
 
 @on_each
 async def test_the_account_service_runs_on_a_celeriant_server(server: str) -> None:
-    """Guards against an application that needs more of a log than the protocol guarantees."""
     account, other = uuid4(), uuid4()
     identity = ServiceIdentity.from_config(UUID(int=99))
     async with serving(server) as url:
@@ -254,7 +252,6 @@ async def test_the_account_service_runs_on_a_celeriant_server(server: str) -> No
 
 
 async def test_the_log_client_decodes_zstandard_compressed_responses() -> None:
-    """Guards against a client that can only read short histories there."""
     pytest.importorskip("zstandard")
     key = new_key()
     events = [event(seq, b"many events begin alike " * 9) for seq in range(1, 10)]

@@ -22,7 +22,6 @@ BUILT_WITHIN_S = 1_800
 def test_the_published_rust_client_gets_the_expected_responses_from_the_log_server(
     tmp_path: Path,
 ) -> None:
-    """Guards against a server that only its own client understands."""
     shutil.copytree(Path(__file__).parent / "client", tmp_path / "client")
     target = os.environ.get("CARGO_TARGET_DIR", str(tmp_path / "target"))
     subprocess.run(

@@ -95,7 +95,7 @@ async def test_landed_never_uses_same_named_functions_or_tables_planted_in_the_p
 async def test_opening_a_postgres_log_without_a_table_privilege_raises_with_the_grant_statement_to_run(
     postgres_place: LogDatabase,
 ) -> None:
-    """Guards against reporting a permanent rejection as temporary, so that callers wait indefinitely."""
+    """If the error counted as temporary, callers would wait indefinitely."""
     url = postgres_place.new_log()
     async with opened(url) as engine:
         await submit_request(engine, write(key(), 1))
@@ -118,7 +118,6 @@ async def test_opening_a_postgres_log_without_a_table_privilege_raises_with_the_
 async def test_a_missing_privilege_on_a_projection_is_named_in_the_error(
     postgres_place: LogDatabase,
 ) -> None:
-    """Guards against reporting a permanent rejection as temporary, so that callers wait indefinitely."""
     url = postgres_place.new_log()
     options: dict[str, Any] = {"name": "p", "client_id": CLIENT, "state_type": int}
     async with PostgresProjection(url, **options).running():

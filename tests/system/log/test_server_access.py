@@ -46,7 +46,6 @@ def test_a_log_server_on_a_public_address_does_not_start_without_access_control(
 async def test_the_log_server_reloads_tls_certificates_and_api_keys_without_a_restart(
     tmp_path: Path,
 ) -> None:
-    """Guards against a restart for each renewed certificate, and against keys that cannot be withdrawn."""
     old, new = Authority(tmp_path, "old"), Authority(tmp_path, "new")
     callers, certificate = tmp_path / "callers.toml", tmp_path / "server.pem"
     certificate.write_bytes(old.issue("log.example").read_bytes())

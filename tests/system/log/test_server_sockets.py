@@ -46,7 +46,6 @@ async def at_once(port, requests):
 
 
 async def test_a_log_server_out_of_file_descriptors_limits_accept_retries_and_keeps_its_listen_backlog():
-    """Guards against a loop that stands still for seconds while no connection can be accepted."""
     loop = asyncio.get_running_loop()
     failed = loop.create_future()
     reports = []

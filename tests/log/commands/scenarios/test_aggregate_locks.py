@@ -19,7 +19,6 @@ in_memory = pytest.mark.parametrize(("engine", "backend"), [("memory", "memory")
 
 @in_memory
 async def test_concurrent_transfers_in_opposite_directions_do_not_deadlock() -> None:
-    """Guards against a deadlock of commands that name the same aggregates in another order."""
     async with fleet(1) as it:
         (a,) = it.replicas
         await a.deposit(Y, 100, key("K0"))
@@ -31,7 +30,6 @@ async def test_concurrent_transfers_in_opposite_directions_do_not_deadlock() -> 
 
 @in_memory
 async def test_a_cancelled_command_releases_its_aggregate_lock_to_the_next_command() -> None:
-    """Guards against a caller that hangs up and leaves an aggregate locked, at work or in the queue."""
     async with fleet(1, policy=HURRIED) as it:
         (a,) = it.replicas
         pause = a.log.pause("before_send")
@@ -50,7 +48,6 @@ async def test_a_cancelled_command_releases_its_aggregate_lock_to_the_next_comma
 async def test_a_command_waiting_for_an_aggregate_lock_returns_unavailable_at_its_deadline() -> (
     None
 ):
-    """Guards against callers that wait indefinitely behind a stalled command."""
     async with fleet(1, policy=HURRIED) as it:
         (a,) = it.replicas
         lock = await a.loop._locks.acquire([account_key(X)], timeout_s=1.0)
@@ -67,7 +64,6 @@ async def test_a_command_waiting_for_an_aggregate_lock_returns_unavailable_at_it
 async def test_an_aggregate_lock_is_released_if_its_waiter_is_cancelled_just_as_it_is_granted() -> (
     None
 ):
-    """Guards against an aggregate that stays locked when a caller hangs up at the very moment."""
     locks, key_of_x = AggregateLocks(), account_key(X)
     held = await locks.acquire([key_of_x], timeout_s=1.0)
     waiting = asyncio.create_task(locks.acquire([key_of_x], timeout_s=1.0))

@@ -76,7 +76,6 @@ async def test_a_command_on_a_cached_aggregate_costs_one_write_and_no_read() -> 
 async def test_a_replica_with_a_stale_cached_balance_accepts_a_withdrawal_that_the_latest_balance_covers() -> (
     None
 ):
-    """Guards against "insufficient funds" for money that came in through another replica."""
     async with fleet(2) as it:
         a, b = it.replicas
         await a.withdraw(X, 100, key("all there is"))

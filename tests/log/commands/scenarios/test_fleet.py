@@ -62,7 +62,6 @@ async def test_a_command_executes_although_another_service_wrote_a_different_eve
 async def test_a_request_already_written_under_an_unknown_client_id_returns_unknown_and_writes_nothing() -> (
     None
 ):
-    """Guards against replicas of an old and a new client id that each carry out the same request."""
     async with fleet(2) as it:
         a, b = it.replicas
         await it.write_foreign(X, 50, event_id=key("K1"))

@@ -38,7 +38,7 @@ def _forget_locks(path: Path) -> None:
 async def test_no_write_is_lost_when_the_open_log_file_is_copied_and_read_by_another_process(
     tmp_path: Path,
 ) -> None:
-    """Guards against losing acknowledged writes because a lock was dropped unnoticed."""
+    """Closing another descriptor of the file must not release the log's lock."""
     path = tmp_path / "log.db"
     log = await _log(path)
     assert await submit_request(log, _write(1)) == Appended((1,))
@@ -65,7 +65,6 @@ async def test_no_write_is_lost_when_the_open_log_file_is_copied_and_read_by_ano
 async def test_a_write_after_the_open_logs_files_are_removed_gets_an_unknown_outcome_and_stops_the_log(
     tmp_path: Path, take_away: Callable[[Path], object]
 ) -> None:
-    """Guards against acknowledging writes that go into a file without a name."""
     path = tmp_path / "log.db"
     log = await _log(path)
     assert await submit_request(log, _write(1)) == Appended((1,))
@@ -86,7 +85,6 @@ async def test_a_write_after_the_open_logs_files_are_removed_gets_an_unknown_out
 async def test_closing_a_moved_log_keeps_the_wal_of_another_database_at_its_old_path(
     tmp_path: Path,
 ) -> None:
-    """Guards against removing or overwriting another application's file at the same path."""
     path = tmp_path / "log.db"
     log = await _log(path)
     assert await submit_request(log, _write(1)) == Appended((1,))
@@ -103,7 +101,6 @@ async def test_closing_a_moved_log_keeps_the_wal_of_another_database_at_its_old_
 
 
 def test_only_the_owning_os_user_can_read_the_log_files(tmp_path: Path) -> None:
-    """Guards against payloads that every user of the machine can read."""
     store = SqliteStore(tmp_path / "log.db", limits=Limits())
     store.open()
     assert {"log.db", "log.db-wal", "log.db-shm", "log.db.lock"} == {

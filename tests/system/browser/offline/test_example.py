@@ -31,7 +31,6 @@ def add(page: Page, what: str) -> None:
 def test_the_example_page_saves_items_without_a_server_and_shares_them_with_a_device(
     shop: Shop, browser: Browser
 ) -> None:
-    """Guards against a guide that shows what does not run."""
     context = browser.new_context(base_url=shop.url)
     context.set_default_timeout(PATIENCE_S * 1000)
     page = context.new_page()

@@ -63,7 +63,6 @@ def begin(browser: Browser, replicas: tuple[Shop, Shop], name: str) -> Iterator[
 def test_an_event_commits_once_when_a_slow_replica_writes_it_after_the_browsers_retry(
     replicas, begin, name
 ):
-    """Guards against an event that lands twice because two processes have it."""
     first, second = replicas
     page, late = begin("milk")
     until(lambda: page.evaluate("queue.status()")["waiting"] == 0)
@@ -75,7 +74,6 @@ def test_an_event_commits_once_when_a_slow_replica_writes_it_after_the_browsers_
 def test_a_slow_replica_cannot_commit_an_event_after_another_replica_has_rejected_it(
     replicas, begin, name
 ):
-    """Guards against "rejected" for an event that is committed a moment later."""
     first, second = replicas
     second.ask("/rules", {"forbidden": ["gin"]})  # it runs the newer release
     page, late = begin("gin")

@@ -40,7 +40,6 @@ def open_profile(engine: Engine, shop: Shop, name: str) -> Iterator[Open]:
 
 
 def test_saved_events_survive_a_killed_browser(shop, open_profile, name, tmp_path):
-    """Guards against "saved" that the disk does not have yet."""
     profile = tmp_path / "profile"
     for n in range(2):
         device, tab = open_profile(profile)
@@ -72,7 +71,6 @@ def command(pid: int | str) -> str:
 def test_a_browser_profile_restored_from_a_backup_loses_and_duplicates_no_event(
     shop, open_profile, name, tmp_path
 ):
-    """Guards against a cursor that is older than the journal."""
     now, backup = tmp_path / "now", tmp_path / "backup"
     device, tab = open_profile(now)
     tab.save("one")
@@ -95,7 +93,6 @@ def test_a_browser_profile_restored_from_a_backup_loses_and_duplicates_no_event(
 def test_a_browser_profile_restored_with_queued_events_for_two_aggregates_duplicates_none(
     shop, open_profile, name, tmp_path
 ):
-    """Guards against events that the restored storage takes for never sent."""
     device, tab = open_profile(tmp_path / "now")
     device.offline()
     tab.save("milk")
@@ -112,7 +109,6 @@ def test_a_browser_profile_restored_with_queued_events_for_two_aggregates_duplic
 def test_two_copies_of_a_browser_profile_lose_and_duplicate_no_event(
     shop, open_profile, name, tmp_path
 ):
-    """Guards against two devices that keep moving each other's cursor."""
     device, tab = open_profile(tmp_path / "a")
     tab.save("first")
     tab.is_sent()

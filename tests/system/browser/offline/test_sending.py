@@ -12,7 +12,6 @@ from tests.system.browser.offline.devices import until
 
 
 def test_an_event_saved_offline_survives_its_tab_and_commits_once(shop, device, name):
-    """Guards against "saved" that is only in memory, and against a number given anew."""
     ann = device()
     tab = ann.tab(name)
     tab.save("milk")
@@ -31,7 +30,6 @@ def test_an_event_saved_offline_survives_its_tab_and_commits_once(shop, device, 
 
 
 def test_a_browser_event_commits_once_when_the_servers_responses_are_lost(shop, device, name):
-    """Guards against a resend that commits again."""
     tab = device().tab(name)
     shop.ask("/rules", {"lost": [name]})
     tab.save("milk")
@@ -64,7 +62,6 @@ def test_a_browser_event_commits_once_when_the_servers_responses_are_lost(shop, 
 def test_a_response_from_a_captive_portal_or_proxy_leaves_the_event_queued(
     shop, device, name, response
 ):
-    """Guards against a hotel's portal, a proxy or a login form that is taken for the log's word."""
     ann = device()
     tab = ann.tab(name)
     ann.context.route("**/offline/events", lambda route: route.fulfill(**response))
@@ -91,7 +88,6 @@ def test_a_proxys_refusal_of_a_request_rejects_no_event_of_a_page(shop, device, 
 def test_a_rejected_event_blocks_only_its_aggregate_until_the_page_drops_the_event(
     shop, device, name
 ):
-    """Guards against a rejection that blocks everything, and against one that is silently skipped."""
     shop.ask("/rules", {"forbidden": ["wine"]})
     tab = device().tab(name)
     tab.page.evaluate(
@@ -112,7 +108,6 @@ def test_a_rejected_event_blocks_only_its_aggregate_until_the_page_drops_the_eve
 def test_the_on_rejected_callback_can_drop_a_rejected_event_so_that_sending_continues(
     shop, device, name
 ):
-    """Guards against a rejection that only the user can resolve."""
     shop.ask("/rules", {"forbidden": ["wine"]})
     page = device().blank()
     page.evaluate(
@@ -135,7 +130,6 @@ def test_the_on_rejected_callback_can_drop_a_rejected_event_so_that_sending_cont
 def test_a_browser_reports_no_rejection_for_a_committed_event_that_a_new_rule_forbids_on_retry(
     shop, device, name, change
 ):
-    """Guards against a rule that changed between the first attempt, whose response was lost, and the second."""
     tab = device().tab(name)
     shop.ask("/rules", {"lost": [name], "forbidden": []})
     tab.save("gin")
@@ -151,7 +145,6 @@ def test_a_browser_reports_no_rejection_for_a_committed_event_that_a_new_rule_fo
 def test_an_event_for_a_forbidden_aggregate_is_rejected_while_other_aggregates_sync(
     shop, device, name
 ):
-    """Guards against a browser that writes wherever it likes."""
     shop.ask("/rules", {"barred": [f"{name}2"]})
     tab = device().tab(name)
     tab.save("x", name=f"{name}2")
@@ -161,7 +154,6 @@ def test_an_event_for_a_forbidden_aggregate_is_rejected_while_other_aggregates_s
 
 
 def test_events_for_a_busy_aggregate_stay_queued_while_other_aggregates_sync(shop, device, name):
-    """Guards against one busy thing that holds up a whole device."""
     shop.ask("/rules", {"busy": [f"{name}2"]})
     tab = device().tab(name)
     tab.save("x", name=f"{name}2")
@@ -177,7 +169,6 @@ def test_events_for_a_busy_aggregate_stay_queued_while_other_aggregates_sync(sho
 
 
 def test_a_users_queued_events_are_not_sent_while_another_user_is_signed_in(shop, device, name):
-    """Guards against a device that several people use."""
     ann = device("ann")
     tab = ann.tab(name)
     ann.offline()
@@ -200,7 +191,6 @@ def test_a_users_queued_events_are_not_sent_while_another_user_is_signed_in(shop
 
 
 def test_saving_one_event_id_three_times_in_the_browser_queue_commits_one_event(shop, device, name):
-    """Guards against a button that is pressed twice."""
     tab = device().tab(name)
     tab.page.evaluate(
         "(name) => Promise.all([1, 2, 3].map(() => queue.save(name, 'added', { what: 'milk' },"
@@ -229,7 +219,6 @@ def test_a_browser_remembers_the_ids_of_its_last_ten_thousand_confirmed_events(s
 
 
 def test_saving_to_the_browser_queue_does_not_wait_for_a_hanging_network_request(device, name):
-    """Guards against a save that is blocked by a request without a response."""
     ann, held = device(), []
     ann.context.route("**/offline/events", lambda route: held.append(route.request))
     tab = ann.tab(name)
@@ -245,7 +234,6 @@ def test_saving_to_the_browser_queue_does_not_wait_for_a_hanging_network_request
 
 
 def test_the_browser_queue_backs_off_to_few_requests_during_an_hour_offline(device, name):
-    """Guards against a loop that empties a phone's battery; and it goes on after any number of failures."""
     ann, tries = device(is_own=True), []
     ann.context.route("**/offline/events*", lambda route: (tries.append(route), route.abort()))
     page = ann.context.new_page()
@@ -262,7 +250,6 @@ def test_the_browser_queue_backs_off_to_few_requests_during_an_hour_offline(devi
 
 
 def test_a_cross_origin_page_sends_events_with_its_bearer_token(shop, device, name):
-    """Guards against a module that works only beside its server."""
     ann, sent = device(), []
     page = ann.context.new_page()
     page.on("request", lambda r: sent.append(r) if "/offline/events" in r.url else None)
@@ -338,7 +325,6 @@ def test_a_page_on_another_site_cannot_send_events_with_the_users_cookie(shop, d
 
 
 def test_the_browser_queue_refuses_to_save_a_malformed_or_oversized_event(device, name):
-    """Guards against an event that permanently blocks all later ones."""
     tab = device().tab(name)
     rejected = tab.page.evaluate(
         """async (name) => {
@@ -358,7 +344,6 @@ def test_the_browser_queue_refuses_to_save_a_malformed_or_oversized_event(device
 
 
 def test_a_browser_sends_its_pending_events_after_a_log_restore(shop, device, name, tmp_path):
-    """Guards against a queue that stops because the log has forgotten its cursor."""
     tab = device().tab(name)
     tab.save("one")
     tab.is_sent()

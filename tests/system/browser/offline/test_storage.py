@@ -16,7 +16,6 @@ CLEAR = {"storageTypes": "indexeddb"}
 def test_with_full_browser_storage_saving_fails_and_queued_events_are_still_sent(
     shop, device, name
 ):
-    """Guards against "saved" without room, and against a queue that a full disk stops."""
     ann = device()
     session = ann.context.new_cdp_session(ann.blank())
     quota = {"origin": shop.url, "quotaSize": 600_000}
@@ -44,7 +43,6 @@ def test_with_full_browser_storage_saving_fails_and_queued_events_are_still_sent
 
 @only_chromium
 def test_events_that_the_browser_cleared_are_counted_as_lost(shop, device, name):
-    """Guards against an empty queue that looks as if all were sent."""
     ann = device()
     tab = ann.tab(name)
     ann.offline()
@@ -67,7 +65,6 @@ def test_events_that_the_browser_cleared_are_counted_as_lost(shop, device, name)
 def test_the_browser_queue_counts_lost_events_and_keeps_working_if_storage_is_cleared_while_open(
     shop, device, name
 ):
-    """Guards against a page that can save nothing until it is loaded again."""
     ann = device()
     tab = ann.tab(name)
     tab.save("milk")
@@ -85,7 +82,7 @@ def test_the_browser_queue_counts_lost_events_and_keeps_working_if_storage_is_cl
 
 
 def test_the_queue_reopens_indexeddb_after_the_browser_aborts_the_first_open(shop, device, name):
-    """Guards against caching a failed open: clearing the storage aborts one that is in progress."""
+    """Clearing the storage aborts an open, and that failure must not be cached."""
     ann = device(is_own=True)
     ann.context.add_init_script(
         """{
@@ -110,7 +107,6 @@ def test_the_queue_reopens_indexeddb_after_the_browser_aborts_the_first_open(sho
 def test_an_event_is_saved_once_when_the_indexeddb_connection_is_lost_during_the_save(
     shop, device, name
 ):
-    """Guards against two events, or none, where a browser loses its storage and does not say what it kept."""
     tab = device().tab(name)
     tab.page.evaluate(
         """() => {
@@ -134,7 +130,6 @@ def test_an_event_is_saved_once_when_the_indexeddb_connection_is_lost_during_the
 def test_the_browser_queue_works_in_a_private_window_and_reports_non_persistent_storage(
     shop, device, name
 ):
-    """Guards against a promise that the browser did not give."""
     tab = device().tab(name)  # such a context is what a private window is
     tab.save("milk")
     tab.is_sent()
@@ -145,7 +140,6 @@ def test_the_browser_queue_works_in_a_private_window_and_reports_non_persistent_
 def test_a_wrong_device_clock_affects_event_timestamps_but_not_order_or_delivery(
     shop, device, name
 ):
-    """Guards against delays, ordering and rejections that depend on a clock that users can set."""
     ann = device(is_own=True)
     page = ann.context.new_page()
     page.add_init_script(
@@ -165,7 +159,6 @@ def test_a_wrong_device_clock_affects_event_timestamps_but_not_order_or_delivery
 def test_clearing_the_queue_fails_with_unsent_events_and_otherwise_deletes_its_database(
     device, name
 ):
-    """Guards against what one user leaves behind for the next."""
     ann = device()
     tab = ann.tab(name)
     ann.offline()
@@ -179,7 +172,7 @@ def test_clearing_the_queue_fails_with_unsent_events_and_otherwise_deletes_its_d
 
 
 def test_a_cleared_queue_stores_nothing_when_a_response_or_a_status_arrives_later(device, name):
-    """Guards against a request in flight that creates the user's database again after a logout."""
+    """A request in flight must not recreate the user's database after a logout."""
     stored = (
         device()
         .blank()
@@ -216,7 +209,6 @@ def test_a_cleared_queue_stores_nothing_when_a_response_or_a_status_arrives_late
 
 
 def test_a_watcher_is_not_called_after_the_queue_was_cleared(device):
-    """Guards against a status that was read before a logout and arrives after it."""
     script = """async () => {
       const { openQueue } = await import("/landed/offline/queue.js");
       const queue = await openQueue({ user: "ann" });

@@ -6,7 +6,6 @@ from tests.system.browser.offline.devices import only_chromium, until
 
 
 def test_two_tabs_share_one_ordered_queue(shop, device, name):
-    """Guards against a tab whose events are sent by itself or not at all."""
     ann = device()
     one, two = ann.tab(name), ann.tab(name)
     ann.offline()
@@ -23,7 +22,7 @@ def test_two_tabs_share_one_ordered_queue(shop, device, name):
 
 @only_chromium
 def test_a_frozen_tab_does_not_block_another_tab_from_sending(shop, device, name):
-    """Guards against browsers that stop a tab which holds the lock."""
+    """A browser can freeze the tab that holds the lock."""
     ann = device()
     one, two = ann.tab(name), ann.tab(name)
     ann.context.new_cdp_session(two.page).send("Page.setWebLifecycleState", {"state": "frozen"})
@@ -32,7 +31,6 @@ def test_a_frozen_tab_does_not_block_another_tab_from_sending(shop, device, name
 
 
 def test_a_tab_sends_again_after_the_tab_that_took_over_syncing_closes(shop, device, name):
-    """Guards against a tab that never becomes the leader again."""
     ann = device()
     one = ann.tab(name)
     one.page.route("**/offline/events", lambda route: route.abort())
