@@ -113,15 +113,18 @@ def test_a_tenant_whose_calls_hang_stalls_only_itself(simulate, kind, backlog):
         with activate("hanging"):
             for key in range(backlog):
                 fleet.enqueue(kind, key, seconds=FOREVER_S)
+        for number in range(130):  # more than one claim can check
+            with activate(f"idle-{number}"), fleet.web.sessions.begin() as db:
+                fleet.web.functions[kind].options(after=FOREVER_S).later(db, -1, 0)
         process = await fleet.start()
         await asyncio.sleep(45)
         assert await fleet.incidents()
         assert count_starts(fleet) <= 8
-        healthy = range(backlog, backlog + 20)
+        healthy = range(backlog, backlog + 60)
         for key in healthy:
             fleet.enqueue(kind, key, seconds=0)
-        await asyncio.sleep(3)
-        assert [fleet.steps.get(key) for key in healthy] == [["start", "end"]] * 20
+        await asyncio.sleep(5)
+        assert [fleet.steps.get(key) for key in healthy] == [["start", "end"]] * 60
         with fleet.web.engine.connect() as conn:
             was_claimed = (tasks.c.claims > 0) | tasks.c.last_error.is_not(None)
             assert conn.scalar(select(func.count()).where(was_claimed)) < 150

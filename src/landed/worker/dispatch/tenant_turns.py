@@ -40,11 +40,18 @@ class TenantTurns:
         """For each function with a backlog, the tenant whose turn was last. It is empty before the first."""
         self._oldest_first: set[str] = set()
         """The functions whose last claim was for tasks without a tenant."""
+        self._turns: dict[str, list[str]] = {}
+        """By function, the tenants whose turn it is in the current claim."""
         self._skipped: dict[str, tuple[str, float]] = {}
         """By function, a tenant that gets no turn, and the monotonic time at which that ends."""
+        self._busy: dict[str, list[str]] = {}
+        """By function, the tenants that were served during a skip, and may have more due tasks."""
 
     def skip(self, function: str, tenant: str, seconds: float) -> None:
-        """Leave a tenant's tasks of a function in the queue for a time, however many they are."""
+        """Leave a tenant's tasks of a function in the queue for a time, however many they are.
+
+        They are the oldest, so the tenants that were served last fill the rest of each claim instead.
+        """
         self._skipped[function] = tenant, time.monotonic() + seconds
         self._last_tenant.setdefault(function, "")
 
@@ -52,6 +59,7 @@ class TenantTurns:
         """Return the request with the tenants whose turn it is."""
         tenants = {}
         tenants_only = []
+        self._turns = {}
         for function, last_tenant in self._last_tenant.copy().items():
             limit = request.limit_of(function)
             if not limit:
@@ -68,9 +76,15 @@ class TenantTurns:
                 due_counts.pop(skipped_tenant, None)
                 tenants_only.append(function)
             fitting_count = max(1, sum(total <= limit for total in accumulate(due_counts.values())))
-            tenants[function] = list(due_counts)[:fitting_count]
+            turns = list(due_counts)[:fitting_count]
+            self._turns[function] = turns
+            tenants[function] = turns
+            if function in tenants_only:
+                excluded = {*turns, skipped_tenant}
+                busy = [tenant for tenant in self._busy.get(function, ()) if tenant not in excluded]
+                tenants[function] = turns + busy[: max(0, limit // size - len(turns))]
             if len(due_counts) > fitting_count:
-                self._last_tenant[function] = tenants[function][-1]
+                self._last_tenant[function] = turns[-1]
             elif len(rows) == _PROBES:  # more tenants may follow
                 self._last_tenant[function] = rows[-1].tenant
             else:
@@ -90,11 +104,16 @@ class TenantTurns:
                 continue
             self._last_tenant.setdefault(function, "")
             # Other functions may have taken the places of the last tenants, who are then next.
-            planned = request.tenants.get(function, ())
+            planned = self._turns.get(function, [])
             served = {claim.row.tenant for claim in claims if claim.function == function}
             served_in_order = [tenant for tenant in planned if tenant in served]
             if served_in_order and planned[-1] not in served:
                 self._last_tenant[function] = served_in_order[-1]
+            if function in request.tenants_only:
+                asked = request.tenants[function]
+                unasked = [tenant for tenant in self._busy.get(function, ()) if tenant not in asked]
+                busy = [tenant for tenant in asked if tenant in served]
+                self._busy[function] = (busy + unasked)[:_PROBES]
         places: Counter[tuple[str, str | None]] = Counter()
 
         def next_place(claim: Claim) -> int:
