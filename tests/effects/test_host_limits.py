@@ -10,7 +10,7 @@ from uuid import uuid4
 import httpx
 import pytest
 
-from landed import NotFound
+from landed import Found, NotFound
 from landed._internal.instrumentation import ignore_event
 from landed.effects.call.host_limits import CONCURRENCY, HostLimiter, Slot
 from landed.effects.rules.states import Ambiguous, Success
@@ -106,15 +106,20 @@ async def test_a_call_to_another_host_does_not_raise_the_concurrency_limit_of_th
 
 
 @on_sqlite
-@pytest.mark.parametrize("final_after", [None, 7200])
-async def test_a_lookup_shortens_the_pause_only_if_it_can_prove_absence(app_db, final_after):
+@pytest.mark.parametrize(
+    ("result", "final_after", "is_long"),
+    [(NotFound(), None, True), (NotFound(), 7200, False), (Found(), None, False)],
+)
+async def test_a_lookup_shortens_the_pause_only_if_it_resolves_calls(
+    app_db, result, final_after, is_long
+):
     app = SampleApp(app_db)
 
-    @app.landed.effect(app.api, key="{payout}", backoff=3600)
+    @app.landed.effect(app.api, key="{payout}", backoff=1 if result == Found() else 3600)
     def pay_out(api, payout: int):
         return api.post("/payouts")
 
-    pay_out.lookup(final_after=final_after)(lambda api, payout: NotFound())
+    pay_out.lookup(final_after=final_after)(lambda api, payout: result)
 
     def count_attempts():
         with app.sessions.kw["bind"].begin() as conn, harness_sync(app.landed, conn) as harness:
@@ -126,4 +131,4 @@ async def test_a_lookup_shortens_the_pause_only_if_it_can_prove_absence(app_db, 
 
     attempts = await asyncio.to_thread(count_attempts)
     await app.__aexit__()
-    assert (attempts < 25) == (final_after is None), attempts
+    assert (attempts < 25) == is_long, attempts

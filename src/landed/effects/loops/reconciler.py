@@ -206,6 +206,8 @@ class Reconciler(ApiLoop[claims.Claim]):
                     newer_confirmed_us=unresolved.newer_confirmed_us,
                 )
             )
+        elif isinstance(outcome, Present | InProgress):
+            self._hosts.record_found(unresolved.effect.effect_id)
         text = outcome.detail if isinstance(outcome, Inconclusive) else ""
         digest = hashlib.sha256(outcome.result).digest() if isinstance(outcome, Present) else None
         is_final = isinstance(outcome, Absent) and outcome.finality != "none"
