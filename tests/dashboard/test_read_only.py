@@ -77,3 +77,32 @@ def test_a_read_only_operator_changes_and_reveals_nothing(app_db, monkeypatch, f
     assert send("POST api/incidents/{*}").status_code == 200
     assert read_tables() != before
     asyncio.run(app.__aexit__())
+
+
+@pytest.mark.slow
+async def test_live_updates_have_no_traceback_for_a_read_only_operator(app_db):
+    app = SampleApp(app_db)
+
+    @app.stripe.on("paid", retries=0)
+    def paid(event, db: Session) -> None:
+        db.execute(text("SELECT missing, :iban"), event.object)
+
+    dashboard = app.landed.asgi(auth=lambda _: Operator("sam", read_only=True))
+    request = {"type": "http", "method": "GET", "path": "/api/live", "query_string": b""}
+    request["headers"] = [(b"host", b"localhost")]
+    received, sent = asyncio.Queue(), asyncio.Queue()
+
+    async def read_until(prefix: bytes) -> str:
+        while not (body := (await sent.get()).get("body", b"")).startswith(prefix):
+            pass
+        return body.decode()
+
+    async with app, asyncio.timeout(60), asyncio.TaskGroup() as group:
+        group.create_task(dashboard(request, received.get, sent.put))
+        await read_until(b":")  # the comment that ends the first poll
+        await app.deliver("paid", {"iban": IBAN})
+        await app.work()
+        update = await read_until(b"event: incident")
+        await received.put({"type": "http.disconnect"})
+    assert "no such column" in update
+    assert IBAN not in update
