@@ -46,7 +46,7 @@ def shop():
     return SyncShop()
 
 
-def pay_out(shop, page, *, is_executed):
+def pay_out(shop, page, first_status):
     """Lose the first response. Return the number of writes, and the effect's result."""
     writes, payouts = [], []
 
@@ -55,10 +55,8 @@ def pay_out(shop, page, *, is_executed):
             reference = request.url.params["reference"]
             return httpx.Response(200, json=[p for p in payouts if p["reference"] == reference])
         writes.append(request)
-        if is_executed or len(writes) > 1:
-            payouts.append(json.loads(request.content) | {"status": "paid"})
-        else:  # a refused attempt is listed too
-            payouts.append(json.loads(request.content) | {"status": "failed"})
+        status = "paid" if payouts else first_status
+        payouts.append(json.loads(request.content) | {"status": status})
         if len(writes) == 1:
             raise httpx.ReadTimeout("lost")
         return httpx.Response(201, json={})
@@ -71,19 +69,23 @@ def pay_out(shop, page, *, is_executed):
         return len(writes), page["pay_out"].get_sync(7).succeeded
 
 
-@pytest.mark.parametrize(("is_executed", "succeeded"), [(True, True), (False, None)])
-def test_the_lookup_example_finds_a_payout_and_never_resends_it(shop, is_executed, succeeded):
+@pytest.mark.parametrize(
+    ("status", "succeeded"),
+    [("paid", True), ("failed", None), ("pending", None), ("canceled", None)],
+)
+def test_the_lookup_example_finds_a_payout_and_never_resends_it(shop, status, succeeded):
     page = Page("docs/guides/ordering.md", **shop.names)
     page.run_sync("def pay_out")
-    assert pay_out(shop, page, is_executed=is_executed) == (1, succeeded)
+    assert pay_out(shop, page, status) == (1, succeeded)
 
 
-def test_the_lookup_example_with_final_after_resends_a_missing_payout(shop):
+@pytest.mark.parametrize(("status", "expected"), [("failed", (2, True)), ("pending", (1, None))])
+def test_the_lookup_example_with_final_after_resends_only_a_failed_payout(shop, status, expected):
     page = Page("docs/guides/ordering.md", **shop.names)
     page.placeholders["@pay_out.lookup\n"] = "\n"
     page.run_sync("def pay_out")
     page.run_sync("final_after=")
-    assert pay_out(shop, page, is_executed=False) == (2, True)
+    assert pay_out(shop, page, status) == expected
 
 
 def test_the_outbox_examples_publish_once(shop):
