@@ -163,6 +163,7 @@ def _select_tasks(names: list[str], as_of: int) -> Select[Any]:
     return select(*task_rows.c["created_at", "task_id"]).where(
         task_rows.c.kind.in_(("job", "handler", "done")),
         task_rows.c.function.in_(names),
+        task_rows.c.state.is_not(None),  # true of these kinds, but the partial index needs it
         task_rows.c.created_at <= as_of,
     )
 
