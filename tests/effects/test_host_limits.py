@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import random
 from dataclasses import replace
+from types import SimpleNamespace
 from uuid import uuid4
 
 import httpx
@@ -132,3 +133,15 @@ async def test_a_lookup_shortens_the_pause_only_if_it_resolves_calls(
     attempts = await asyncio.to_thread(count_attempts)
     await app.__aexit__()
     assert (attempts < 25) == is_long, attempts
+
+
+@pytest.mark.parametrize(("age_ms", "is_long"), [(1000, False), (86_400_000, True)])
+def test_a_found_call_from_before_an_outage_does_not_shorten_the_pause(age_ms, is_long):
+    now_ms = 0
+    hosts = create_limiter(SimpleNamespace(monotonic_ms=lambda: now_ms))
+    for _ in range(6):
+        now_ms += 600_000
+        hosts.record_found(uuid4(), age_ms)
+        assert hosts.reserve_up_to(1) == 1
+        hosts.record_outcome(Ambiguous("timeout"), is_costly=True)
+    assert (hosts.paused_for_s() > 30) == is_long

@@ -177,12 +177,12 @@ class HostLimiter:
             self._on_event("api.paused", {**fields, "seconds": pause_s})
         self._vacate(host, 1)
 
-    def record_found(self, effect_id: UUID) -> None:
-        """Keep a host's next pause short, because a lookup shows that its failed calls still arrive."""
+    def record_found(self, effect_id: UUID, age_ms: float) -> None:
+        """Measure a host's outage only from a call of this age, because a lookup shows that it arrived."""
         name = self._host_of.get(effect_id)
         host = self._own_host if name is None else self._hosts.get(name)
         if host is not None:
-            host.opened_ms = self._now_ms()
+            host.opened_ms = max(host.opened_ms, self._now_ms() - age_ms)
 
     def is_host_blocked(self, effect_id: UUID) -> bool:
         """Return whether the host that an effect last called cannot take another request now.

@@ -207,7 +207,8 @@ class Reconciler(ApiLoop[claims.Claim]):
                 )
             )
         elif isinstance(outcome, Present | InProgress):
-            self._hosts.record_found(unresolved.effect.effect_id)
+            age_us = unresolved.checked_us - (unresolved.effect.last_started_at or 0)
+            self._hosts.record_found(unresolved.effect.effect_id, age_us / 1000)
         text = outcome.detail if isinstance(outcome, Inconclusive) else ""
         digest = hashlib.sha256(outcome.result).digest() if isinstance(outcome, Present) else None
         is_final = isinstance(outcome, Absent) and outcome.finality != "none"
