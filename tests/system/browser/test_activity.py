@@ -54,8 +54,11 @@ def test_the_activity_page_keeps_filters_and_pagination_in_the_url(
     page.go_back()
     expect(rows(page)).to_have_count(50)
     assert not set(older) & set(rows(page).get_by_role("link").all_inner_texts())
+    page.route(lambda url: "p7" in url, lambda _: None)  # holds the response
     page.get_by_label("Key or id").fill("order/p7")
     page.keyboard.press("Enter")
+    expect(page.get_by_role("link", name="Older")).to_have_count(0)  # it has the previous filters
+    page.unroute_all()
     expect(rows(page).get_by_role("link")).to_have_text(["order/p7"])
     page.locator("#chart g").first.click()  # an hour ago
     expect(rows(page)).to_have_count(0)

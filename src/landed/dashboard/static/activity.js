@@ -27,6 +27,7 @@ function go(changed) {
 function restart() {
   shownQuery = location.search;
   chooseAll(false);
+  $("pages").replaceChildren(); // these links have the previous filters
   for (const name of FIELDS) form.elements[name].value = filters()[name] ?? "";
   if (!filters().kind) form.elements.kind[0].checked = true;
   return refresh(true);
