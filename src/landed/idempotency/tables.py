@@ -20,11 +20,12 @@ from sqlalchemy import (
     Table,
     Text,
 )
+from sqlalchemy.exc import OperationalError
 
 from landed._internal.keys import get_encryption_keys
 from landed.db.connection import connect_separately
 from landed.db.deadlines import Deadline, server_of
-from landed.db.journal import warn_about_journal
+from landed.db.journal import is_locked, warn_about_journal
 from landed.db.migrations import (
     TableSet,
     check_privileges,
@@ -122,6 +123,8 @@ def ensure_tables(conn: Connection, *, auto_migrate: bool, is_inline: bool) -> N
     prepare = create_tables if auto_migrate else check_tables
     if are_tables_known(engine):
         return
+    if conn.dialect.name == "sqlite":
+        _take_write_lock(conn)
     if is_inline or conn.dialect.name != "postgresql":
         prepare(conn)
         warn_about_journal(conn)  # an application that has only `run` has no other startup
@@ -135,6 +138,15 @@ def ensure_tables(conn: Connection, *, auto_migrate: bool, is_inline: bool) -> N
             with Deadline(engine), connect_separately(engine) as own, own.begin():
                 create_tables(own)
             remember_tables(engine)
+
+
+def _take_write_lock(conn: Connection) -> None:
+    """Lock SQLite before the check, because a transaction that has read cannot write after another's commit."""
+    try:
+        conn.exec_driver_sql("DELETE FROM main.landed_migrations WHERE 0")
+    except OperationalError as e:
+        if is_locked(e.orig):  # a missing table is created or reported next
+            raise
 
 
 def are_tables_known(engine: Engine) -> bool:
