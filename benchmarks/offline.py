@@ -173,7 +173,7 @@ def main() -> None:
         uvicorn = "uvicorn benchmarks.offline:app --port {port} --log-level warning"
         log_server = "landed log serve --engine {log} --listen 127.0.0.1:{port}"
         gateway_port = stack.enter_context(serve(uvicorn, logs[0]))
-        log_url = f"landed://127.0.0.1:{stack.enter_context(serve(log_server, logs[1]))}"
+        log_url = f"celeriant://127.0.0.1:{stack.enter_context(serve(log_server, logs[1]))}"
         http = stack.enter_context(
             httpx.Client(base_url=f"http://127.0.0.1:{gateway_port}", timeout=600)
         )

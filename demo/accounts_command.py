@@ -31,7 +31,7 @@ def accounts(
     log: Annotated[
         str,
         typer.Option(
-            "--log", metavar="URL", help="landed://host:port, sqlite:///path or postgresql://…"
+            "--log", metavar="URL", help="celeriant://host:port, sqlite:///path or postgresql://…"
         ),
     ],
     client_id: Annotated[
@@ -112,7 +112,7 @@ def accounts(
 ) -> None:
     """Serve accounts over HTTP, as one of any number of equal replicas, until SIGTERM or Ctrl-C.
 
-    Example: python -m demo accounts --log landed://127.0.0.1:10000
+    Example: python -m demo accounts --log celeriant://127.0.0.1:10000
     --client-id 5b0c64f7-6a0b-4b1f-9d55-5f3f5d1f4f0e
     """
     address = parse_address(listen, "--listen")

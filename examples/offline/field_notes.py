@@ -3,7 +3,7 @@
     python examples/offline/field_notes.py note "two herons at the weir"
     python examples/offline/field_notes.py list
     python examples/offline/field_notes.py sync                  # to a local log.sqlite
-    python examples/offline/field_notes.py sync landed://host:10000
+    python examples/offline/field_notes.py sync celeriant://host:10000
 
 Without arguments, it runs a short demonstration. Notes are stored in ./field-notes.db.
 """

@@ -53,7 +53,7 @@ def log(request, tmp_path) -> str:
 @asynccontextmanager
 async def started(log: str, **options) -> AsyncIterator[Shop]:
     if log == "celeriant":
-        async with standing_in() as (_, address), started(f"landed://{address}", **options) as shop:
+        async with standing_in() as (_, address), started(f"celeriant://{address}", **options) as shop:
             yield shop
         return
     shop = Shop(log, **options)

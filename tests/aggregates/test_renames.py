@@ -335,7 +335,7 @@ def test_readiness_repeats_the_check_of_a_locked_log(file_log, tmp_path, visits,
 def test_readiness_does_not_need_a_silent_log(tmp_path, visits, monkeypatch):
     monkeypatch.setattr(releases, "PROBE_WAIT_S", 0)
     silent = socket.create_server(("127.0.0.1", 0))
-    with web(tmp_path, f"landed://127.0.0.1:{silent.getsockname()[1]}", "card") as site, silent:
+    with web(tmp_path, f"celeriant://127.0.0.1:{silent.getsockname()[1]}", "card") as site, silent:
         assert [site.probe(), site.probe()] == [200, 200]
         assert [visit.done() for visit in visits] == [False]
 

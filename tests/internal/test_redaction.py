@@ -23,7 +23,7 @@ ADDRESSES = [
     "Postgresql://me:hunter2@db/x",
     "POSTGRES://me:hunter2@db/x",
     "mysql://me:hunter2@db/x",
-    "landed://me:hunter2@db:10000",
+    "celeriant://me:hunter2@db:10000",
     "sqlite://me:hunter2@db/x",
     "memory://me:hunter2@db",
     "redis://me:p@ss:/?hunter2@db",

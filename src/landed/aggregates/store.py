@@ -102,7 +102,7 @@ class Store:
     Args:
         landed: The application. Its name is part of every key in the log.
         log: The log's URL: ``memory:`` or ``sqlite:///file`` for one process, and ``postgresql://…`` or
-            ``landed://host`` for several. Defaults to the schema ``landed`` of the application's
+            ``celeriant://host`` for several. Defaults to the schema ``landed`` of the application's
             PostgreSQL database, or to a second file next to its SQLite file.
 
     Raises:

@@ -55,21 +55,21 @@ def test_invalid_pool_options_are_rejected_immediately(wrong):
         "memory",
         "file:///x",
         "mysql://x",
-        "landed+tls://a:1?tls_ca=no-such-file&busy_retries=many",
+        "celeriant+tls://a:1?tls_ca=no-such-file&busy_retries=many",
         "landed+unix://relative",
         "memory://x",
         "sqlite:x",
         "sqlite:///",
         "landed:a:1",
-        "landed://",
-        "landed://a:1/b",
-        "landed://user@a:1",
-        "landed://a:x",
-        "landed://a:1?no_such_option=1",
-        "landed://a:1?busy_retries=many",
-        "landed://a:1?address_translator=f",
-        "landed://a:1?addresses=b:1",
-        "landed://a:1?busy_retries",
+        "celeriant://",
+        "celeriant://a:1/b",
+        "celeriant://user@a:1",
+        "celeriant://a:x",
+        "celeriant://a:1?no_such_option=1",
+        "celeriant://a:1?busy_retries=many",
+        "celeriant://a:1?address_translator=f",
+        "celeriant://a:1?addresses=b:1",
+        "celeriant://a:1?busy_retries",
         "memory:?no_such_limit=1",
     ],
 )
@@ -80,7 +80,7 @@ async def test_connecting_to_an_invalid_log_url_raises_a_configuration_error(url
 
 
 async def test_connect_takes_nodes_and_pool_options_from_the_url_and_keyword_arguments_override_them():
-    url = "landed://A,b:1?request_timeout_s=2.5&busy_retries=0&consistency=leader_strict"
+    url = "celeriant://A,b:1?request_timeout_s=2.5&busy_retries=0&consistency=leader_strict"
     pool = await connect(url, max_connections=3, busy_retries=1)
     assert isinstance(pool, Pool)
     options = pool.options

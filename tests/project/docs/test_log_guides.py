@@ -76,7 +76,7 @@ def test_the_aggregates_examples_run(monkeypatch, capsys):
     page.run_sync("def post_redeem")
     page.run_sync("def post_card")
     page = Page("docs/reference/offline.md", **page.names)
-    page.placeholders["landed://log.example:10000"] = "sqlite:///cards.sqlite"
+    page.placeholders["celeriant://log.example:10000"] = "sqlite:///cards.sqlite"
     page.run_sync("trusted.db")
     http = TestClient(page["app"])
 
@@ -231,7 +231,7 @@ def record(_card: Card, event: aggregates.Event) -> list[aggregates.Event]:
 async def test_the_log_server_url_example_runs():
     """Nothing connects here. The server's own tests cover TLS and keys."""
     page = Page("docs/log/storage.md", Store=Store, landed=Landed("shop"))
-    await page.run("landed+tls://")
+    await page.run("celeriant+tls://")
     await page["landed"].close()
 
 

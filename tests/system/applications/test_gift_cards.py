@@ -39,7 +39,7 @@ def gift_cards(
             url = request.getfixturevalue("postgres_place").new_log()
         case _:
             server = stack.enter_context(Serving("memory:"))
-            url = f"landed://127.0.0.1:{server.port}"
+            url = f"celeriant://127.0.0.1:{server.port}"
     monkeypatch.setenv("LANDED", url)
     monkeypatch.delitem(sys.modules, "gift_cards", raising=False)
     module = importlib.import_module("gift_cards")

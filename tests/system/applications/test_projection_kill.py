@@ -56,7 +56,7 @@ async def test_a_projection_rebuilt_under_load_and_process_kills_matches_the_eve
             database = log.replace("postgresql:", "postgresql+psycopg:")
         else:
             serving = stack.enter_context(Serving(f"sqlite:///{tmp_path}/log.sqlite"))
-            log, database = f"landed://127.0.0.1:{serving.port}", wal_url(tmp_path / "app.sqlite")
+            log, database = f"celeriant://127.0.0.1:{serving.port}", wal_url(tmp_path / "app.sqlite")
         landed, store, purses, statement = create(database, log)
         engine = landed.runtime.sessions.kw["bind"]
         stack.callback(engine.dispose)

@@ -230,7 +230,7 @@ def url(request, tmp_path) -> Iterator[str]:
         yield request.getfixturevalue("postgres_url")
         return
     with Serving(f"sqlite:///{tmp_path}/log.sqlite") as serving:
-        yield f"landed://127.0.0.1:{serving.port}"
+        yield f"celeriant://127.0.0.1:{serving.port}"
 
 
 @pytest.mark.parametrize("url", ["sqlite", "postgres"], indirect=True)

@@ -106,7 +106,7 @@ class Deployment:
         options = ["--engine", "sqlite:///log.sqlite", "--listen", "127.0.0.1:0"]
         server = self._start("log", ["landed", "log", "serve", *options])
         port = wait_for("the log server", server.listening_port)
-        self._environment["SHOP_LOG_URL"] = f"landed://127.0.0.1:{port}"
+        self._environment["SHOP_LOG_URL"] = f"celeriant://127.0.0.1:{port}"
 
     def _migrate(self) -> None:
         """Create Landed's tables where the guides say so. Elsewhere, the first requests race to."""

@@ -70,7 +70,7 @@ async def serving(server: str) -> AsyncIterator[str]:
     """Run the one or the other for the time of the block; its URL."""
     if server == "stand-in":
         async with standing_in() as (_node, address):
-            yield f"landed://{address}"
+            yield f"celeriant://{address}"
         return
     with socket.create_server(("127.0.0.1", 0)) as free:
         port = free.getsockname()[1]
@@ -85,7 +85,7 @@ async def serving(server: str) -> AsyncIterator[str]:
             async with asyncio.timeout(READY_S):
                 while not await asyncio.to_thread(_listens, port):
                     await asyncio.sleep(0.05)
-            yield f"landed://127.0.0.1:{port}"
+            yield f"celeriant://127.0.0.1:{port}"
         finally:
             process.kill()
             await process.wait()
@@ -257,7 +257,7 @@ async def test_the_log_client_decodes_zstandard_compressed_responses() -> None:
     events = [event(seq, b"many events begin alike " * 9) for seq in range(1, 10)]
     async with (
         standing_in(b"many events begin alike " * 50) as (node, address),
-        await connect(f"landed://{address}") as log,
+        await connect(f"celeriant://{address}") as log,
     ):
         await log.write(Write.to(key, events, client_id=ME, expected_version=0))
         (batch,) = (await log.read(Read(key))).batches
@@ -273,7 +273,7 @@ async def test_the_log_client_raises_with_an_install_hint_if_zstandard_is_needed
     monkeypatch.setattr("landed.log.client.connection.CLIENT_VERSIONS", (3, 5))
     async with (
         standing_in(b"a dictionary") as (_node, address),
-        await connect(f"landed://{address}") as log,
+        await connect(f"celeriant://{address}") as log,
     ):
         with pytest.raises(NotSentError, match=r"zstandard.*pip install"):
             await log.read(Read(new_key()), timeout_s=0.3)

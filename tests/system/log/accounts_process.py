@@ -83,7 +83,7 @@ class Process:
 def replica(log_port: int, name: str, *flags: str, projection: str = "memory") -> Process:
     """One replica on a log server."""
     return Process(
-        *("accounts", "--listen", "127.0.0.1:0", "--log", f"landed://127.0.0.1:{log_port}"),
+        *("accounts", "--listen", "127.0.0.1:0", "--log", f"celeriant://127.0.0.1:{log_port}"),
         *("--projection", projection, "--client-id", CLIENT_ID, "--replica", name, *flags),
         ready="accounts: listening on http://127.0.0.1:",
     )

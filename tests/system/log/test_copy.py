@@ -207,7 +207,7 @@ def test_an_invalid_argument_of_log_copy_prints_a_one_line_error(new_log, capsys
     for arguments, text in (
         ((source, source), "Use sqlite:///path"),
         ((target, source), "Use sqlite:///path"),
-        ((source, "landed://host"), "Use sqlite:///path"),
+        ((source, "celeriant://host"), "Use sqlite:///path"),
         ((source, target), "There is no log"),
     ):
         code, out, err = copy(capsys, *arguments)

@@ -115,7 +115,7 @@ def rounds(folder: Path, count: int, seed: int) -> None:
             seeded = seed * 1_000 + number
             clients.add(run_and_kill(store, serving.port, promised, saves=saves, seed=seeded))
             audit_store(store, promised)
-        url = f"landed://127.0.0.1:{serving.port}"
+        url = f"celeriant://127.0.0.1:{serving.port}"
         with DeviceQueue.open(store) as queue:
             queue.sync(lambda: connect(url), timeout=60)
             status = queue.status()

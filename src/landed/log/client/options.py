@@ -101,7 +101,7 @@ class PoolOptions:
     close_grace_s: float = 5.0
     """Time that ``close`` waits for pending requests before aborting them."""
     tls: bool = False
-    """Whether to use TLS. Set by the ``landed+tls://`` scheme."""
+    """Whether to use TLS. Set by the ``celeriant+tls://`` scheme."""
     tls_ca: str | None = None
     """File of CA certificates for verifying the server. Defaults to the system's CAs."""
     tls_cert: str | None = None
@@ -133,7 +133,7 @@ class PoolOptions:
         object.__setattr__(self, "addresses", addresses)
         if not self.tls and any((self.tls_ca, self.tls_cert, self.tls_key)):
             raise ConfigurationError(
-                "tls_ca, tls_cert and tls_key require a landed+tls://host:port URL."
+                "tls_ca, tls_cert and tls_key require a celeriant+tls://host:port URL."
             )
         if (
             (self.api_key or self.identity_key)
@@ -142,7 +142,7 @@ class PoolOptions:
         ):
             raise ConfigurationError(
                 "api_key and identity_key require TLS, but the connection is unencrypted. "
-                "Connect to landed+tls://host:port instead."
+                "Connect to celeriant+tls://host:port instead."
             )
         if self.identity_key is not None and not Path(self.identity_key).is_file():
             raise ConfigurationError(f"The identity_key file {self.identity_key} does not exist.")

@@ -380,7 +380,7 @@ class DeviceQueue:
 
         Args:
             to: A client with your authentication, whose ``base_url`` is the gateway's prefix. For direct
-                sync, a function that opens the log, such as ``lambda: connect("landed://host:10000")``.
+                sync, a function that opens the log, such as ``lambda: connect("celeriant://host:10000")``.
             timeout: The time limit, as a ``timedelta`` or seconds.
         """
         self._store.check_route(is_gateway=isinstance(to, httpx.Client))

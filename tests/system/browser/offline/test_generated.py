@@ -120,7 +120,7 @@ class Tab:
 @pytest.fixture(scope="module")
 def log_url() -> Iterator[str]:
     with Serving("memory:") as log:
-        yield f"landed://127.0.0.1:{log.port}"
+        yield f"celeriant://127.0.0.1:{log.port}"
 
 
 def live(

@@ -30,7 +30,7 @@ SAVE = """async ([second, name, what]) => {
 @pytest.fixture(scope="module")
 def replicas(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[Shop, Shop]]:
     with Serving("memory:") as log:
-        url = f"landed://127.0.0.1:{log.port}"
+        url = f"celeriant://127.0.0.1:{log.port}"
         first, second = (Shop(tmp_path_factory.mktemp(name), log=url) for name in "ab")
         yield first, second
         first.stop()
