@@ -51,6 +51,7 @@ from landed.aggregates.states import TIMEOUT_S, CommandReceipt, FoldedState, Fol
 from landed.aggregates.values import Event
 from landed.log import model
 from landed.log.client.base import Log, for_decisions
+from landed.log.client.celeriant import write_after_read
 from landed.log.commands.locks import AggregateLocks
 from landed.log.commands.loop import SafeLoop
 from landed.log.commands.models import (
@@ -92,7 +93,6 @@ _BEFORE = 0
 _AFTER = 1
 """Indexes into the versions of a receipt."""
 _LOG: Final = logging.getLogger("landed")
-_NEVER_WRITTEN: Final = UUID(int=0)
 _NO_CHANGE: Final = (NewEvent(UNCHANGED, b""),)
 
 AnyTarget = Target[Any, Any, Any, Any]
@@ -549,16 +549,11 @@ class CommandExecutor:
         """Make every later command on an aggregate fail. Return ``False`` if it is already deleted.
 
         This also creates an aggregate that has no events, so that the log can delete it permanently.
-
-        Raises:
-            NotAllowedError: The key for the log server may not delete. Nothing was changed.
         """
-        # Without that right, the erasure could not finish, and all handlers would wait for it.
-        await self._delete(AggregateKey(self._names.org, INTERNAL, _NEVER_WRITTEN))
         event = model.Event.new(ERASING, b"", client_seq=0, event_id=None)
         write = model.Write(self._names.client_id, (model.Part(key, (event,), None, True, False),))
         with translating_log_errors(), suppress(AggregateClosedError, AggregateMissingError):
-            await self.log.write(write, timeout_s=TIMEOUT_S)
+            await write_after_read(self.log, write, timeout_s=TIMEOUT_S)
             return True
         return False
 

@@ -5,6 +5,8 @@ unused. ``ops/releases.py`` does the same for functions, in the application's da
 
 A record is an aggregate of Landed's own, whose last event is its current value. Like a receipt, it
 reaches no handler or projection of any release.
+
+The same check rejects a release that cannot work on its Celeriant server.
 """
 
 from __future__ import annotations
@@ -31,12 +33,8 @@ from landed.aggregates.model import INTERNAL, NAMES, Names
 from landed.aggregates.shared_log import SharedLog
 from landed.aggregates.states import TIMEOUT_S
 from landed.log.client.base import Log
-from landed.log.errors import (
-    AggregateMissingError,
-    NoFeedError,
-    NotAllowedError,
-    VersionConflictError,
-)
+from landed.log.client.celeriant import is_split_over_shards
+from landed.log.errors import AggregateMissingError, NoFeedError, VersionConflictError
 from landed.log.ids import AggregateKey
 from landed.log.limits import PAGE_EVENTS_MAX
 from landed.log.model import Event, FeedRead, Part, Read, ReadFilters, Write
@@ -54,6 +52,11 @@ _HIDDEN_PAUSE_S: Final = 0.05
 _CONFLICTS_MAX: Final = 10
 _APPLICATIONS: Final = AggregateKey(INTERNAL, INTERNAL, INTERNAL)
 """The record of all applications in a log, each with the names of its aggregates."""
+_SPLIT_OVER_SHARDS: Final = (
+    "The Celeriant server puts this application's aggregates on several shards, but a command must "
+    "write to one shard. Start the server with `--routing-rule org_id` on a new data folder, because "
+    "it cannot change the rule of an existing one. Or store the log in PostgreSQL."
+)
 _LOG: Final = logging.getLogger("landed")
 
 
@@ -173,6 +176,7 @@ class ReleaseCheck:
         self._log = log
         self._key = AggregateKey(names.org, INTERNAL, names.derive("names"))
         self._declarations = {TENANTS: Declaration("tenant" if has_tenants else "")}
+        self._feed_readers: list[str] = []
         self._checked = self._declarations
         self._problems: list[str] = []
         """What the latest comparison has found, or suspects while it searches the feed."""
@@ -189,6 +193,10 @@ class ReleaseCheck:
         self._declarations = {**self._declarations, name: declaration}
         self._log.is_guarded = False
 
+    def require_feed(self, reader: str) -> None:
+        """Add a feature that reads the log's feed, such as ``projection balances``."""
+        self._feed_readers.append(reader)
+
     # --- At startup
 
     @asynccontextmanager
@@ -198,7 +206,8 @@ class ReleaseCheck:
         At startup, a log that cannot be read is no error. Its first use repeats the check.
 
         Raises:
-            ConfigurationError: The release looks like a rename. It is allowed in development.
+            ConfigurationError: The release cannot work on this log, or it looks like a rename. A rename
+                is allowed in development.
             LandedError: The log cannot be read.
         """
         declarations = self._declarations
@@ -207,6 +216,8 @@ class ReleaseCheck:
         try:
             if is_due and not environment_flag("LANDED_DEV"):
                 problems = await self._log.visit(self._find_problems, may_create=True)
+            elif self._log.is_celeriant:
+                problems = await self._log.visit(self._check_server, may_create=True)
         except LandedError:
             if not is_startup:
                 raise
@@ -254,9 +265,8 @@ class ReleaseCheck:
         stored = _Stored(log, self._key, _Record)
         if self._digest() not in (await stored.read()).started:
             # First, because no later start of this release would repeat it.
-            with suppress(NotAllowedError):
-                applications = _Stored(log, _APPLICATIONS, dict[str, set[str]])
-                await applications.update(self._enlist, self._names)
+            applications = _Stored(log, _APPLICATIONS, dict[str, set[str]])
+            await applications.update(self._enlist, self._names)
         await stored.update(self._add_release, self._names)
 
     def _enlist(self, applications: dict[str, set[str]]) -> None:
@@ -298,24 +308,40 @@ class ReleaseCheck:
     # --- The comparison
 
     async def find_problems(self) -> list[str]:
-        """Return how this release would lose sight of stored data, each with its fix. Writes nothing.
+        """Return why this release would fail or hide stored data, each with its fix. Changes nothing.
 
-        A release that has started before has no problems, because a restart or a rollback must work.
+        The names of a release that has started before pass, because a restart or a rollback must work.
         """
         return await self._log.visit(self._find_problems, may_create=False)
 
     async def _find_problems(self, log: Log) -> list[str]:
         declarations = self._declarations
-        record = await _Stored(log, self._key, _Record).read()
-        if self._digest() in record.started:
-            problems = []
-        elif record.started:
-            problems = await self._check_names(log, record)
-        else:
-            problems = await self._check_new_application(log, record)
+        problems = await self._check_server(log) or await self._compare_with_record(log)
         self._problems = problems
         self._passed = {} if problems else declarations
         return problems
+
+    async def _check_server(self, log: Log) -> list[str]:
+        """Return why this release cannot work on its Celeriant server, if it has one."""
+        if not log._is_celeriant:
+            return []
+        if self._feed_readers:
+            return [
+                f"The application has {reader}, which needs a feed of all events, but a Celeriant "
+                "server has none. Remove it, or store the log in PostgreSQL or SQLite."
+                for reader in self._feed_readers
+            ]
+        names = self._names
+        is_split = await is_split_over_shards(log, names.org, names.client_id, timeout_s=TIMEOUT_S)
+        return [_SPLIT_OVER_SHARDS] if is_split else []
+
+    async def _compare_with_record(self, log: Log) -> list[str]:
+        record = await _Stored(log, self._key, _Record).read()
+        if self._digest() in record.started:
+            return []
+        if record.started:
+            return await self._check_names(log, record)
+        return await self._check_new_application(log, record)
 
     async def _check_names(self, log: Log, record: _Record) -> list[str]:
         suspects = {
@@ -396,10 +422,7 @@ class ReleaseCheck:
 
     async def _find_namesakes(self, log: Log) -> dict[str, set[str]]:
         """Return the other applications that have some of this one's aggregate names, with those names."""
-        try:
-            applications = await _Stored(log, _APPLICATIONS, dict[str, set[str]]).read()
-        except NotAllowedError:  # such a key works for one name only, so a rename fails anyway
-            return {}
+        applications = await _Stored(log, _APPLICATIONS, dict[str, set[str]]).read()
         return {
             other: common
             for other, aggregates in sorted(applications.items())

@@ -166,7 +166,7 @@ class SharedLog:
     async def visit(self, work: Callable[[Log], Coroutine[Any, Any, T]], *, may_create: bool) -> T:
         """Call ``work`` with the log, and leave the log closed if it was.
 
-        An open SQLite log is locked, and another process of the application may be the one that uses it.
+        A server may fork after a check at startup, and its children must not inherit an open log.
         """
         return await self._run_on_loop(partial(self._visit, work, may_create=may_create))
 
@@ -271,6 +271,11 @@ class SharedLog:
     def is_in_memory(self) -> bool:
         """Whether the log's events end when it is closed."""
         return self.resolve_url().startswith("memory")
+
+    @property
+    def is_celeriant(self) -> bool:
+        """Whether the log is on a Celeriant server."""
+        return isinstance(self._url, str) and self._url.startswith("celeriant")
 
     def count_connections(self) -> int:
         """Return the most PostgreSQL connections that the log opens: one for commits, and its readers."""

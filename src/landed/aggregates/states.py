@@ -26,6 +26,7 @@ from landed.aggregates.model import (
     decode_envelope,
 )
 from landed.log.client.base import Log, batches_of
+from landed.log.client.celeriant import write_after_read
 from landed.log.commands.decoding import run_decoding, run_on_thread
 from landed.log.errors import (
     AggregateMissingError,
@@ -169,7 +170,7 @@ class States(MemoryProjection[FoldedState]):
     It has no results of requests, because a receipt in the log recognizes a retry permanently.
 
     Attributes:
-        epoch: The log's id and restore epoch. ``None`` for a server that has only Celeriant's protocol.
+        epoch: The log's id and restore epoch. ``None`` on Celeriant.
     """
 
     def __init__(self, log: Log, names: Names, folder: Folder) -> None:
@@ -321,7 +322,7 @@ class States(MemoryProjection[FoldedState]):
             content = await run_on_thread(partial(_encode_snapshot, aggregate, step))
             event = Event.new(SNAPSHOT, content, client_seq=0, event_id=None)
             write = Write(client_id, (Part(snapshots_key, (event,), None, True, False), *guards))
-            await log.write(write, timeout_s=TIMEOUT_S)
+            await write_after_read(log, write, timeout_s=TIMEOUT_S)
             newest = (await log.details(snapshots_key, timeout_s=TIMEOUT_S)).version
             if newest > _SNAPSHOTS_RETAINED:
                 keep_from = newest - _SNAPSHOTS_RETAINED + 1

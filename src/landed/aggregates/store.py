@@ -97,13 +97,14 @@ class Store:
     With ``Landed(tenants=...)``, each call addresses the aggregates of the current tenant.
 
     The log records the names of the application, its aggregates and its projections. If a release looks
-    like a rename of one, its startup and each use of the store raise ``ConfigurationError``.
+    like a rename of one, its startup and each use of the store raise ``ConfigurationError``. So they do
+    on a Celeriant server that splits the aggregates over shards, or with a handler or a projection there.
 
     Args:
         landed: The application. Its name is part of every key in the log.
-        log: The log's URL: ``memory:`` or ``sqlite:///file`` for one process, and ``postgresql://…`` or
-            ``celeriant://host`` for several. Defaults to the schema ``landed`` of the application's
-            PostgreSQL database, or to a second file next to its SQLite file.
+        log: The log's URL: ``memory:`` for one process, ``sqlite:///file`` for one machine, and
+            ``postgresql://…`` or ``celeriant://host`` for several. Defaults to the schema ``landed`` of
+            the application's PostgreSQL database, or to a second file next to its SQLite file.
 
     Raises:
         ConfigurationError: There is no URL and no database, or the application already has a store.
@@ -437,12 +438,12 @@ class Store:
         the events, after it has queued them for their handlers.
 
         Returns:
-            Whether the data has left the storage. It is ``False`` until a worker has deleted it, and on
-            a log server, which removes it on its own schedule.
+            Whether the data has left the storage. It is ``False`` until a worker has deleted it. It is
+            always ``False`` on Celeriant, which removes the bytes only if it compacts their file.
 
         Raises:
             Problem: ``temporarily_unavailable`` (503). The aggregate may be closed, but is not deleted.
-            NotAllowedError: The key for the log server lacks ``--allow-delete``. Nothing was changed.
+            NotAllowedError: The key for the Celeriant server may only read. Nothing was changed.
         """
         check_may_commit("erase an aggregate")
         address = self._address_of(ref)
@@ -512,6 +513,7 @@ class Store:
         projection = self._projections.add(name, version=version, reset=reset, timeout=timeout)
         declaration = Declaration("", calling_module(), projection._definition.list_functions)
         self._release.declare(f"projection {name}", declaration)
+        self._release.require_feed(f"projection {name}")
         return projection
 
     def _is_in_harness(self) -> bool:
@@ -522,6 +524,7 @@ class Store:
 
     @cached_property
     def _handlers(self) -> AggregateHandlers:
+        self._release.require_feed("a handler with @store.on")
         return AggregateHandlers(self._landed.runtime, self._log, self._names)
 
     @cached_property
@@ -638,8 +641,12 @@ def _find_default_location(landed: Landed) -> LogLocation:
 # --- ``landed erase --aggregate``
 
 _STILL_IN_LOG: Final = (
-    "The aggregate can no longer be read, but its data has not left the log's storage. A log server "
-    "removes it after reclaim_after_s (60 seconds by default). With any other log, repeat this command"
+    "The aggregate can no longer be read, but its data has not left the log's storage. Repeat this "
+    "command"
+)
+_STILL_ON_CELERIANT: Final = (
+    "The aggregate can no longer be read, but its data stays on the Celeriant server's disk. It is "
+    "removed only if the server compacts the file that holds it, which may never happen"
 )
 
 
@@ -686,7 +693,9 @@ def _erase_by_name(
             if is_confirmed and (batches or is_deleted):
                 has_left_storage = run_coroutine(_erase_now(store, ref))
                 if not has_left_storage:
-                    remarks.append(_STILL_IN_LOG)
+                    remarks.append(
+                        _STILL_ON_CELERIANT if store._log.is_celeriant else _STILL_IN_LOG
+                    )
     finally:
         app.close_sync()
     if batches:

@@ -62,7 +62,8 @@ def _doctor(
     encryption keys, it always reads every payload, to count exactly how many need each key.
 
     With --app, it also reports whether deploying that code would repeat or strand work, or hide the events of
-    an aggregate. That is the only check for an application that has only aggregates. On PostgreSQL, it
+    an aggregate, and whether it can work on its Celeriant server. Those are the only checks for an
+    application that has only aggregates. On PostgreSQL, it
     prints the most connections that each kind of process opens, beside the server's limit. It also reports
     long-running transactions and old snapshots, which block vacuum, a pool that is too small for async
     functions, and what `@landed.once` needs from PgBouncer. On SQLite, it reports a file that is not in WAL mode.
@@ -160,19 +161,19 @@ doctor = with_options(_doctor)
 
 
 def _check_log(app: Landed, remarks: list[str]) -> list[str]:
-    """Return the problems of the names in the application's log. If it is unreadable, add a remark."""
+    """Return the reasons for which the log would reject this release. If it is unreadable, add a remark."""
     store = app._resources.store
     try:
         return [] if store is None else run_blocking(store.check_release())
-    except LandedError as error:  # the running application may have locked a SQLite log
-        remarks.append(f"The names in the event log were not checked: {error}")
+    except LandedError as error:  # for example, the first start has not created it yet
+        remarks.append(f"The event log was not checked: {error}")
         return []
 
 
 def _check_only_log(app: Landed | None) -> CommandResult:
     deploy = run_blocking(require_store(app).check_release())
     lines = [f"deploy: {text}" for text in deploy] or [
-        "only the names in the event log were checked, and they match"
+        "only the event log was checked, and it accepts this release"
     ]
     document = {"application": app and app.name, "deploy": deploy}
     return CommandResult(document, lines, is_success=not deploy)

@@ -222,6 +222,7 @@ class Log(ABC):
     default. A cancelled ``write``, ``trim`` or ``delete`` has an unknown outcome.
     """
 
+    _is_celeriant = False
     _follower: FeedFollower | None = None
 
     async def write(self, write: Write, *, timeout_s: float | None = None) -> Appended:

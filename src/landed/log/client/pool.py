@@ -706,6 +706,8 @@ class Pool(Log):
             ``pool.discarded``, ``pool.redirected``, ``pool.unknown`` and ``pool.cut_off`` events.
     """
 
+    _is_celeriant = True
+
     def __init__(
         self, options: PoolOptions, *, jitter: Random, on_event: EventCallback = ignore_event
     ) -> None:

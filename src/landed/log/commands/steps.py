@@ -256,7 +256,8 @@ async def catch_up_targets(execution: Execution[S, R]) -> StepResult:
             result = _recognize_retry(execution)
             if result is not _NO_HIT:
                 return result
-        if execution.may_skip_read:
+        # Only Celeriant has no epoch. It needs the read, as ``write_after_read`` explains.
+        if execution.may_skip_read and reader.epoch is not None:
             # Skip the read. If a newer event exists, including this request's own, the expected
             # version makes the log reject the write, and the next attempt reads it.
             execution.may_skip_read = False

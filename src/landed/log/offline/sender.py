@@ -21,6 +21,7 @@ from landed._internal.errors import (
 )
 from landed._internal.instrumentation import EventCallback
 from landed.log.client.base import Log
+from landed.log.client.celeriant import write_after_read
 from landed.log.errors import (
     AggregateMissingError,
     BusyError,
@@ -243,7 +244,7 @@ async def append_run(
     )
     fewer = run.entries[: len(run.entries) // 2]
     try:
-        appended = await log.write(write, timeout_s=timeout_s)
+        appended = await write_after_read(log, write, timeout_s=timeout_s)
     except SequenceTakenError as taken_error:
         if taken_error.highest_seq is not None or not fewer:
             return await _resolve_taken(log, run, client_id, taken_error)
