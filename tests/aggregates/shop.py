@@ -94,7 +94,7 @@ def submit(
 
 
 class Shop:
-    """One replica of the application. Several of them can share a log on PostgreSQL or a server."""
+    """One replica of the application. Several of them can share a log."""
 
     def __init__(self, log: str, *, snapshot_version: int | None = None, **options: Any) -> None:
         self.landed = Landed("shop", **options)

@@ -97,8 +97,7 @@ def test_explain_and_list_work_without_a_database_and_for_events_without_a_class
         shop.store.execute_sync(shop.cards[id], command, cents, key=new_key())
     shop.store.erase_sync(shop.cards["9"])
     fill(shop, "ann")
-    code, output = cli(Shop(url).landed, "explain card/7")
-    assert (code, "landed log serve" in output) == (1, True), "the file is in use"
+    assert "is at version 2" in cli(Shop(url).landed, "explain card/7")[1], "beside an open log"
     shop.landed.close_sync()
 
     def listed(command: str) -> list[tuple[str, int]]:

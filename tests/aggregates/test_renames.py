@@ -296,7 +296,7 @@ def visits(monkeypatch) -> list[object]:
 
 
 def test_a_renamed_release_is_not_ready_until_it_is_confirmed(log, tmp_path, cli, visits):
-    """Afterwards, a probe does not read the log, and another process can open it."""
+    """Afterwards, a probe does not read the log."""
     Release(log, "card").issue("card")
     with web(tmp_path, log, "gift_card") as site:
         assert [site.probe(), site.probe()] == [503, 503]
@@ -322,12 +322,10 @@ def test_an_application_with_only_aggregates_has_probes(file_log, framework):
         assert [response.status_code for response in responses] == [200, readiness, 404, 404]
 
 
-def test_readiness_repeats_the_check_of_a_locked_log(file_log, tmp_path, visits, monkeypatch):
-    old = Release(file_log, "card")
-    old.store.execute_sync(old.kinds["card"]["1"], issue, 1, key=Key.shared("first"))
+def test_readiness_repeats_the_check_of_an_unreadable_log(file_log, tmp_path, visits, monkeypatch):
     with web(tmp_path, file_log, "gift_card") as site:
         assert ([site.probe() for _ in range(3)], len(visits)) == ([200] * 3, 1)
-        old.close()
+        Release(file_log, "card").issue("card")  # creates the file
         monkeypatch.setattr(releases, "PROBE_PAUSE_S", 0)
         assert site.probe() == 503
 
@@ -361,7 +359,7 @@ def test_an_application_without_tables_can_confirm(file_log, tmp_path, cli, visi
         assert site.probe() == 200
 
 
-async def test_a_lifespan_records_and_checks_without_holding_the_log(file_log):
+async def test_a_lifespan_records_and_checks_the_names(file_log):
     """The events are those of a release that has recorded nothing."""
     with unrecorded():
         old = Release(file_log, "card")

@@ -33,6 +33,7 @@ from landed.log import (
 from tests.aggregates.shop import Card, Redeemed, Shop, evolve_card, issue, redeem
 from tests.project.docs.shop import Redemption
 from tests.support import forked
+from tests.support.log_server import ServerProcess
 from tests.support.pages import ROOT, Page
 
 pytestmark = pytest.mark.real_loop
@@ -228,11 +229,14 @@ def record(_card: Card, event: aggregates.Event) -> list[aggregates.Event]:
     return [event]
 
 
-async def test_the_log_server_url_example_runs():
-    """Nothing connects here. The server's own tests cover TLS and keys."""
-    page = Page("docs/log/storage.md", Store=Store, landed=Landed("shop"))
-    await page.run("celeriant+tls://")
-    await page["landed"].close()
+def test_the_example_of_a_store_on_celeriant_runs(tmp_path):
+    with ServerProcess(tmp_path, "--routing-rule=org_id") as server:
+        page = Page("docs/log/storage.md", Store=Store, landed=Landed("shop"))
+        page.placeholders["log.example:10000"] = f"127.0.0.1:{server.port}"
+        page.run_sync("celeriant://")
+        card = page["store"].aggregate("card", Card(), evolve_card)["gift-1"]
+        assert page["store"].execute_sync(card, issue, 5, key=Key.shared("1")).version == 1
+        page["landed"].close_sync()
 
 
 async def test_the_statement_that_backs_up_a_sqlite_log_runs():
