@@ -34,7 +34,7 @@ async def write_after_read(log: Log, write: Write, *, timeout_s: float | None) -
         NotSentError: The read failed, so nothing was written.
         LandedError: See ``Log.write``.
     """
-    if log._is_celeriant:
+    if getattr(log, "_is_celeriant", False):  # an application may pass its own wrapper of a log
         now = asyncio.get_running_loop().time
         for part in write.parts:
             started_at = now()
