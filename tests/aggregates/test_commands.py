@@ -34,8 +34,8 @@ from tests.aggregates.shop import (
     redeem,
     submit,
 )
-from tests.support.celeriant import standing_in
 from tests.support.internals import TenantError
+from tests.support.log_server import serving
 
 EVERY_LOG = pytest.mark.parametrize("log", ["sqlite", "postgres", "celeriant"], indirect=True)
 SHARED_LOG = pytest.mark.parametrize("log", ["postgres"], indirect=True)
@@ -53,7 +53,7 @@ def log(request, tmp_path) -> str:
 @asynccontextmanager
 async def started(log: str, **options) -> AsyncIterator[Shop]:
     if log == "celeriant":
-        async with standing_in() as (_, address), started(f"celeriant://{address}", **options) as shop:
+        async with serving() as server, started(server.url, **options) as shop:
             yield shop
         return
     shop = Shop(log, **options)

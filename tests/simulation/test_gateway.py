@@ -22,7 +22,7 @@ from landed.log import DeviceQueue
 from landed.log.offline.models import EventIdReusedError
 from landed.log.offline.store import QueueStore
 from tests.simulation.gateway_run import COVERED, Life, Login, Network, View
-from tests.support.log_server import Serving
+from tests.support.log_server import ServerProcess
 
 pytestmark = pytest.mark.slow
 
@@ -102,9 +102,9 @@ class Device:
 
 
 @pytest.fixture(scope="module")
-def log_url() -> Iterator[str]:
-    with Serving("memory:") as log:
-        yield f"celeriant://127.0.0.1:{log.port}"
+def log_url(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
+    with ServerProcess(tmp_path_factory.mktemp("log")) as log:
+        yield log.url
 
 
 def live(seeds: range, folder: Path, log_url: str) -> Counter[str]:

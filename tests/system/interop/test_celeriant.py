@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import asyncio
 import os
-import socket
 import sys
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from tempfile import TemporaryDirectory
+from unittest.mock import Mock
 from uuid import UUID, uuid4
 
 import httpx
@@ -35,6 +35,7 @@ from landed.log.errors import (
     VersionConflictError,
 )
 from landed.log.ids import AggregateKey, ClientId
+from landed.log.limits import Limits
 from landed.log.model import (
     Appended,
     Delete,
@@ -47,7 +48,7 @@ from landed.log.model import (
     Trim,
     Write,
 )
-from tests.support.celeriant import standing_in
+from tests.support import log_server
 
 BINARY = os.environ.get("CELERIANT")
 pytestmark = pytest.mark.real_loop
@@ -55,48 +56,31 @@ on_each = pytest.mark.parametrize(
     "server",
     [
         "stand-in",
+        "stand-in for 0.1.1",
         pytest.param(
             "real",
             marks=pytest.mark.skipif(not BINARY, reason="CELERIANT names no server's binary"),
         ),
     ],
 )
-READY_S = 30.0
 ME = ClientId(UUID(int=7))
 
 
 @asynccontextmanager
 async def serving(server: str) -> AsyncIterator[str]:
-    """Run the one or the other for the time of the block; its URL."""
-    if server == "stand-in":
-        async with standing_in() as (_node, address):
-            yield f"celeriant://{address}"
+    """Run a server during the block, and yield its URL."""
+    if server == "real":
+        # The server needs direct I/O, which the in-memory folders of pytest do not support.
+        with (
+            TemporaryDirectory(dir="/var/tmp") as folder,
+            log_server.ServerProcess(folder, binary=BINARY) as process,
+        ):
+            yield process.url
         return
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        port = free.getsockname()[1]
-    flags = ["--standalone", "--num-shards", "1", "--client-port", str(port)]
-    # The server needs direct I/O, which the in-memory folders of pytest do not support.
-    with TemporaryDirectory(dir="/var/tmp") as folder:
-        process = await asyncio.create_subprocess_exec(
-            *(str(BINARY), *flags, "--listen-address", "127.0.0.1", "--data-root", folder),
-            env={**os.environ, "CELERIANT_METRICS_ENABLED": "false"},
-        )
-        try:
-            async with asyncio.timeout(READY_S):
-                while not await asyncio.to_thread(_listens, port):
-                    await asyncio.sleep(0.05)
-            yield f"celeriant://127.0.0.1:{port}"
-        finally:
-            process.kill()
-            await process.wait()
-
-
-def _listens(port: int) -> bool:
-    try:
-        socket.create_connection(("127.0.0.1", port)).close()
-    except OSError:
-        return False
-    return True
+    small_pages = Limits(max_response_size=300)
+    version = 5 if server == "stand-in" else 3
+    async with log_server.serving(limits=small_pages, version=version) as node:
+        yield node.url
 
 
 def new_key() -> AggregateKey:
@@ -251,18 +235,22 @@ async def test_the_account_service_runs_on_a_celeriant_server(server: str) -> No
         assert responses[0] == responses[1]
 
 
-async def test_the_log_client_decodes_zstandard_compressed_responses() -> None:
-    pytest.importorskip("zstandard")
+async def test_the_log_client_decodes_zstandard_compressed_responses(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    zstandard = pytest.importorskip("zstandard")
+    read_size = Mock(wraps=zstandard.frame_content_size)  # called for each compressed response
+    monkeypatch.setattr(zstandard, "frame_content_size", read_size)
     key = new_key()
     events = [event(seq, b"many events begin alike " * 9) for seq in range(1, 10)]
     async with (
-        standing_in(b"many events begin alike " * 50) as (node, address),
-        await connect(f"celeriant://{address}") as log,
+        log_server.serving(dictionary=b"many events begin alike " * 50) as node,
+        await connect(node.url) as log,
     ):
         await log.write(Write.to(key, events, client_id=ME, expected_version=0))
         (batch,) = (await log.read(Read(key))).batches
     assert [event.value for event in batch.events] == [event.value for event in events]
-    assert node.compressed == 1
+    assert read_size.call_count == 1
 
 
 async def test_the_log_client_raises_with_an_install_hint_if_zstandard_is_needed_but_missing(
@@ -272,8 +260,8 @@ async def test_the_log_client_raises_with_an_install_hint_if_zstandard_is_needed
     # Like an older server, the stand-in then hangs up on the first version that the client tries.
     monkeypatch.setattr("landed.log.client.connection.CLIENT_VERSIONS", (3, 5))
     async with (
-        standing_in(b"a dictionary") as (_node, address),
-        await connect(f"celeriant://{address}") as log,
+        log_server.serving(dictionary=b"a dictionary") as node,
+        await connect(node.url) as log,
     ):
         with pytest.raises(NotSentError, match=r"zstandard.*pip install"):
             await log.read(Read(new_key()), timeout_s=0.3)
