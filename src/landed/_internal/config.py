@@ -255,7 +255,7 @@ def redacted_in(message: str, words: Iterable[str]) -> str:
         for address in (word, word.partition("=")[2]):
             masked = redacted(address)
             if masked != address:
-                message = message.replace(address, masked)
+                message = message.replace(address, masked).replace(repr(address), repr(masked))
     return message
 
 
