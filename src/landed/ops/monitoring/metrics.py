@@ -10,12 +10,11 @@ import logging
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 from itertools import accumulate
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, Final, Literal, NamedTuple
 
 from sqlalchemy import func, select, union_all
 
 from landed._internal.durations import to_seconds
-from landed._internal.metrics import Metric
 from landed.db.connection import AppConnection
 from landed.db.pools import Priority
 from landed.db.statements import sql_literals
@@ -41,6 +40,24 @@ TIMEOUT_S: Final = 5.0
 """Half of Prometheus' default scrape timeout."""
 _US: Final = 1_000_000
 _LOG: Final = logging.getLogger("landed")
+
+
+class Metric(NamedTuple):
+    """An entry of the catalog of metrics."""
+
+    name: str
+    """As it is scraped, so the name of a counter ends with ``_total``."""
+    type: Literal["counter", "gauge", "histogram"]
+    labels: tuple[str, ...]
+    help: str
+
+    def create_family(self) -> prometheus_client.Metric:
+        """Return the metric for one scrape, without samples."""
+        import prometheus_client  # noqa: PLC0415  # only a scrape needs it
+
+        return prometheus_client.Metric(self.name.removesuffix("_total"), self.help, self.type)
+
+
 _catalog: Final[list[Metric]] = []
 
 
