@@ -64,7 +64,7 @@ def test_an_expected_cli_error_sets_its_exit_code_without_a_traceback(
 def test_importing_the_package_and_listing_commands_load_no_heavy_library():
     """A command loads what it needs when it is called: a list must not wait for a database driver."""
     heavy = (
-        "asyncio fastapi httpx landed.log.server pydantic rich sqlalchemy sqlite3 starlette uvicorn"
+        "asyncio fastapi httpx landed.log.client pydantic rich sqlalchemy sqlite3 starlette uvicorn"
     )
     for program in ("import landed", "from landed.cli.app import run; run(['--help'])"):
         reported = f"import sys; {program}; print(*set({heavy.split()}) & sys.modules.keys())"

@@ -121,7 +121,6 @@ WITH_LOG = [
     "log copy",
     "log list",
     "log read",
-    "log serve",
 ]
 WITHOUT_CONNECTION = ("aggregates", "retention", "alert-rules")
 
@@ -225,7 +224,7 @@ def test_the_cli_reports_an_invalid_url_argument(name, check, sockets):
     faults = {}
     for case, given, fix, hidden in list_urls(sockets):
         url, accepted = given, fix
-        if name in ("log copy", "log projection rebuild", "log serve"):  # they reject passwords
+        if name in ("log copy", "log projection rebuild"):  # they reject passwords
             url = given.replace(f":{PASSWORD}@", "@")
             accepted = f"{fix}|PGPASSWORD|postgresql://"
         arguments = [*EXAMPLES[name][0]]

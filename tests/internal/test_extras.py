@@ -7,8 +7,7 @@ import pytest
 
 from landed import ConfigurationError, Landed
 from landed.inbox.signatures import find_ed25519_check
-from landed.log.protocol.key_pair import KeyPair, verify_proof
-from landed.log.protocol.messages import Identify
+from landed.log.protocol.key_pair import KeyPair
 from landed.providers import PayPal, SendGrid, StandardWebhooks
 
 KEY = base64.b64encode(bytes(range(32))).decode()
@@ -32,7 +31,3 @@ def without_cryptography(monkeypatch):
 def test_a_feature_that_needs_cryptography_names_the_extra(use):
     with pytest.raises(ConfigurationError, match="with the encryption extra"):
         USES[use]()
-
-
-def test_a_log_server_without_cryptography_rejects_a_key_pair_and_names_the_extra():
-    assert "with the encryption extra" in str(verify_proof(Identify(), now_ms=0))

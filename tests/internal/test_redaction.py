@@ -84,9 +84,9 @@ def test_a_rejected_url_is_reported_without_its_password(opener: str, address: s
     "command",
     [
         ("log", "copy", "{}", "sqlite:///nowhere"),
-        ("log", "serve", "{}"),
-        ("log", "serve", "--engine", "{}"),
-        ("log", "serve", "--engine={}"),
+        ("log", "list", "memory:", "{}"),
+        ("log", "read", "--from", "{}"),
+        ("log", "read", "--from={}"),
         ("migrate", "--database", "{}x:"),
         ("worker", "--port", "{}"),
     ],

@@ -23,7 +23,6 @@ import landed
 from landed.cli.app import app, run
 from landed.idempotency.problems import ProblemCode
 from landed.log.offline.protocol import DEFERRED_CODES
-from landed.log.server import metrics as server_metrics
 from landed.ops.monitoring import metrics as app_metrics
 
 PUBLIC_MODULES = (
@@ -146,7 +145,7 @@ def tables(text: str, database: Path) -> Iterator[str]:
 
 def metrics() -> Iterator[str]:
     """Yield the application's metrics and those of the log server, with their labels."""
-    for metric in (*app_metrics.CATALOG, *server_metrics.CATALOG):
+    for metric in app_metrics.CATALOG:
         yield f"{metric.name}({', '.join(metric.labels)})"
 
 

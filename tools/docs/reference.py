@@ -263,15 +263,12 @@ def log_codes() -> str:
     def label(cls: codes.CodeClass) -> str:
         return cls.name.lower().replace("_", " ")
 
-    sent = {code for group in codes.VALUES.values() for code in group}
     rows = []
     for row in codes.TABLE.values():
         operation = Operation.READ if row.cls is codes.CodeClass.READ_SIDE else Operation.WRITE
         error = type(codes.error_of(operation, ErrorResponse(row.code))).__name__
         meaning = f"`{row.symbol}`<br>{prose(row.meaning)}" + list_names("Fields", row.fields)
-        rows.append(
-            (f"{row.code}{'' if row.code in sent else '†'}", label(row.cls), meaning, f"`{error}`")
-        )
+        rows.append((str(row.code), label(row.cls), meaning, f"`{error}`"))
     classes = table(("Class", "Meaning"), ((label(cls), cls.value) for cls in codes.CodeClass))
     return f"{classes}\n\n{table(('Code', 'Class', 'Meaning', 'Exception'), rows)}"
 

@@ -9,25 +9,18 @@ from landed._internal.errors import ConfigurationError
 
 
 class ListenAddress(NamedTuple):
-    """A host and port, or the path of a Unix socket."""
+    """A host and port."""
 
     host: str
     port: int
 
     def __str__(self) -> str:
-        if self.is_socket_file:
-            return f"unix:{self.host}"
         return f"[{self.host}]:{self.port}" if ":" in self.host else f"{self.host}:{self.port}"
-
-    @property
-    def is_socket_file(self) -> bool:
-        """Whether this is a Unix socket, whose file permissions control access."""
-        return self.host.startswith("/")
 
     @property
     def is_local(self) -> bool:
         """Whether only processes on this machine can connect."""
-        if self.host == "localhost" or self.is_socket_file:
+        if self.host == "localhost":
             return True
         try:
             return ipaddress.ip_address(self.host).is_loopback

@@ -31,19 +31,7 @@ FREQUENT: Final = frozenset(
 """Events emitted for every commit or request. They are logged only with ``--verbose``."""
 
 
-PROVOKED: Final = frozenset(
-    {
-        "audit.rejected",
-        "audit.trimmed",
-        "intake.rejected",
-        "server.accept_failed",
-        "server.client_dropped",
-        "server.connection_rejected",
-        "server.handshake_failed",
-        "server.protocol_violated",
-        "server.request_unfinished",
-    }
-)
+PROVOKED: Final = frozenset({"intake.rejected"})
 """Events that clients can trigger at will. Each is limited to one line per second."""
 WAITING_MAX: Final = 10_000
 """Lines buffered for a slow reader. Further lines are dropped and counted."""

@@ -33,7 +33,7 @@ from landed.aggregates.commands import CommandExecutor, build_unavailable_error
 from landed.aggregates.urls import LogLocation
 from landed.log.client.base import Log, LogInfo, for_decisions
 from landed.log.commands.transitions import StepResult, classify_read_error
-from landed.log.factory import connect
+from landed.log.factory import connect, reject_removed_url
 from landed.log.limits import Limits
 from landed.log.postgres.dsn import require_driver
 
@@ -76,8 +76,10 @@ class SharedLog:
     ) -> None:
         url = location.url
         self.connect_parameters = location.parameters
-        if isinstance(url, str) and url.startswith("postgres"):
-            require_driver()  # fail at startup instead of on the first request
+        if isinstance(url, str):  # fail at startup instead of on the first request
+            reject_removed_url(url)
+            if url.startswith("postgres"):
+                require_driver()
         self._url = url
         self._create_executor = create_executor
         self._auto_migrate = auto_migrate

@@ -62,7 +62,7 @@ COMMANDS: Final = {
         "version": ("app", "Print the version."),
     },
     "Event log": {
-        "log": ("landed.log.cli.entries", "Serve, read and copy an event log."),
+        "log": ("landed.log.cli.entries", "Read and copy an event log."),
     },
 }
 """Each command's module and help line, by section of the help.

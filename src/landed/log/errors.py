@@ -201,7 +201,7 @@ class NotLeaderError(LogRejectedError):
 
 @exported_from("landed.log")
 class NoFeedError(LogRejectedError):
-    """The server does not support the change feed, which lists changes to all aggregates.
+    """The log is on a Celeriant server, which has no change feed and no log identity.
 
     Read each aggregate separately instead.
     """

@@ -119,6 +119,7 @@ UNSAYABLE = {
     "a read up to text": Read(key(1), ReadFilters(to_version="9")),
     "a read of a huge type": Read(key(1), ReadFilters(include_types=(2**64,))),
     "a feed from before the start": FeedRead(-1),
+    "a feed from beyond 64 bits": FeedRead(2**64),
 }
 
 

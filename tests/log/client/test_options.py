@@ -7,7 +7,9 @@ from random import Random
 import pytest
 
 import landed.log
+from landed import Landed
 from landed._internal.errors import ConfigurationError
+from landed.aggregates import Store
 from landed.log.client.options import Consistency, PoolOptions
 from landed.log.client.pool import Pool
 from landed.log.factory import connect
@@ -18,6 +20,7 @@ WRONG = [
     {"addresses": "a:1"},
     {"addresses": ["a:1", "A:1"]},
     {"addresses": ["a"]},
+    {"addresses": ["/run/log.sock"]},
     {"addresses": ["a:0"]},
     {"addresses": ["a:65536"]},
     {"addresses": ["a b:1"]},
@@ -56,11 +59,10 @@ def test_invalid_pool_options_are_rejected_immediately(wrong):
         "file:///x",
         "mysql://x",
         "celeriant+tls://a:1?tls_ca=no-such-file&busy_retries=many",
-        "landed+unix://relative",
         "memory://x",
         "sqlite:x",
         "sqlite:///",
-        "landed:a:1",
+        "celeriant:a:1",
         "celeriant://",
         "celeriant://a:1/b",
         "celeriant://user@a:1",
@@ -77,6 +79,22 @@ async def test_connecting_to_an_invalid_log_url_raises_a_configuration_error(url
     with pytest.raises(ConfigurationError) as raised:
         await connect(url)
     assert str(raised.value)
+
+
+@pytest.mark.parametrize("url", ["landed://a:1", "landed+tls://a:1", "landed+unix:///run/log.sock"])
+async def test_a_url_of_the_removed_log_server_is_rejected_with_its_replacements(url):
+    replacements = "removed.*sqlite:///.*postgresql://.*celeriant://"
+    with pytest.raises(ConfigurationError, match=replacements) as raised:
+        await connect(f"{url}?api_key=hunter2")
+    assert "hunter2" not in str(raised.value)
+    with pytest.raises(ConfigurationError, match=replacements):
+        Store(Landed("shop"), url)
+
+
+@pytest.mark.parametrize("option", ["api_key", "identity_key"])
+async def test_connecting_with_a_key_over_plain_tcp_is_rejected(option):
+    with pytest.raises(ConfigurationError, match=r"celeriant\+tls://"):
+        await connect(f"celeriant://a:1?{option}=key")
 
 
 async def test_connect_takes_nodes_and_pool_options_from_the_url_and_keyword_arguments_override_them():

@@ -142,7 +142,11 @@ async def check_health(pool, node):
     node.default, node.greeting = reply(), None
     await pool.read(read())  # the breaker may still want a trial
     node.default = hold()
-    held = [asyncio.create_task(pool.info()) for _ in range(4)]
+
+    async def read_alone():
+        return [batch async for batch in pool.read_all(read())]
+
+    held = [asyncio.create_task(read_alone()) for _ in range(4)]
     await until(lambda: len(node.held) == 4)
     now = stats(pool)
     assert (now.busy, now.idle, now.dialling, now.waiting) == (4, 0, 0, 0)

@@ -22,7 +22,6 @@ from landed.log.model import Appended, FeedRead
 from landed.log.protocol.messages import Identified
 from tests.log.client.node import (
     HostileNode,
-    after,
     error,
     farewell,
     fin,
@@ -36,7 +35,6 @@ from tests.log.client.node import (
     scene,
     silence,
     stats,
-    until,
     value_of,
     write,
 )
@@ -249,40 +247,28 @@ async def test_a_leader_only_read_raises_instead_of_failing_over_when_the_leader
         assert b.lines == []
 
 
-# --- extensions -----------------------------------------------------------------------------------
+# --- versions -------------------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize("step", [farewell(), fin(), rst()])
-async def test_feed_and_info_calls_raise_no_feed_error_on_a_node_without_a_change_feed(step):
-    node = HostileNode(default=step)
+async def test_feed_and_info_raise_no_feed_error_without_connecting():
+    node = HostileNode()
     async with scene(node) as pool:
         for ask in (pool.info, lambda: pool.feed(FeedRead(0))):
-            with pytest.raises(NoFeedError):
+            with pytest.raises(NoFeedError, match="PostgreSQL"):
                 await ask()
-        assert len(node.frames) <= 4
+        assert not node.lines
 
 
 @pytest.mark.parametrize("rejection", [farewell(), fin(), rst(), half_close()])
 async def test_the_pool_falls_back_to_protocol_version_3_for_an_older_node(rejection):
     def only_version_3(line, received):
-        (reply(Identified()) if received.version.number == 3 else rejection)(line, received)
+        (reply(Identified()) if received.version == 3 else rejection)(line, received)
 
     node = HostileNode(welcome=only_version_3)
     async with scene(node, max_connections=1) as pool:
         assert await pool.write(write()) == Appended((1,))
         assert value_of(await pool.read(read(5))) == b"5"
-        assert (len(node.lines), len(node.frames), node.violations) == (2, 2, [])
-
-
-async def test_a_feed_long_poll_outlasts_the_request_timeout_and_blocks_no_other_request():
-    node = HostileNode(script=[[after(20.0, reply())]])
-    async with scene(node, request_timeout_s=5.0) as pool:
-        feed = asyncio.create_task(pool.feed(FeedRead(3, wait_ms=20_000)))
-        await until(lambda: node.frames)
-        began = now()
-        assert value_of(await pool.read(read(5))) == b"5"
-        assert now() - began < 0.01
-        assert (await feed).next_after == 3
+        assert (len(node.lines), len(node.frames)) == (2, 2)
 
 
 # --- home -----------------------------------------------------------------------------------------

@@ -24,20 +24,20 @@ from landed.log.model import (
     Trim,
 )
 from tests.log.client.node import CLIENT, key, now, pool_of, write
-from tests.log.server.harness import Scene, running
+from tests.support.log_server import Server, serving
 
 ME = ClientId(CLIENT)
 each = pytest.mark.parametrize("place", ["in process", "behind a server"])
 
 
 @asynccontextmanager
-async def log_in(place: str, limits: Limits | None = None) -> AsyncIterator[tuple[Log, Scene]]:
-    async with running(limits) as scene:
+async def log_in(place: str, limits: Limits | None = None) -> AsyncIterator[tuple[Log, Server]]:
+    async with serving(limits=limits or Limits()) as server:
         if place == "in process":
-            yield EmbeddedLog(scene.engine), scene
+            yield EmbeddedLog(server.engine), server
             return
-        async with pool_of(f"127.0.0.1:{scene.port}", max_connections=3) as pool:
-            yield pool, scene
+        async with pool_of(f"127.0.0.1:{server.port}", max_connections=3) as pool:
+            yield pool, server
 
 
 async def reported(batches, count: int) -> list[int]:
@@ -47,7 +47,7 @@ async def reported(batches, count: int) -> list[int]:
 @each
 async def test_watching_an_aggregate_yields_existing_and_then_new_events(place: str) -> None:
     """The switch from reading to waiting must neither skip nor repeat an event."""
-    async with log_in(place) as (log, _scene):
+    async with log_in(place) as (log, _server):
         watchers = [log.watch(key(1)) for _ in range(20)]
         waiting = [asyncio.create_task(reported(batches, 6)) for batches in watchers]
         for seq in range(1, 4):
@@ -66,23 +66,23 @@ async def test_watching_an_aggregate_yields_existing_and_then_new_events(place: 
 
 
 async def test_watching_an_aggregate_resumes_after_a_lost_connection() -> None:
-    async with log_in("behind a server") as (log, scene):
+    async with log_in("behind a server") as (log, server):
         batches = log.watch(key(1))
         await log.write(write(1, 1))
         assert await reported(batches, 1) == [1]
-        for session in tuple(scene.server._shared.sessions):
-            session.abort()
-        await EmbeddedLog(scene.engine).write(write(1, 2))
+        for connection in tuple(server.connections):
+            connection.transport.abort()
+        await EmbeddedLog(server.engine).write(write(1, 2))
         assert await reported(batches, 1) == [2]
         await batches.aclose()
 
 
 async def test_watching_an_aggregate_raises_when_the_log_server_shuts_down() -> None:
-    async with log_in("behind a server") as (log, scene):
+    async with log_in("behind a server") as (log, server):
         batches = log.watch(key(1))
         await log.write(write(1, 1))
         assert await reported(batches, 1) == [1]
-        await scene.server.close(grace_s=0.1)
+        await server.close()
         began = now()
         with pytest.raises(NotSentError):
             await anext(batches)
@@ -93,7 +93,7 @@ async def test_watching_an_aggregate_raises_when_the_log_server_shuts_down() -> 
 async def test_watching_an_aggregate_raises_after_it_is_deleted_recreated_or_trimmed(
     place: str,
 ) -> None:
-    async with log_in(place) as (log, _scene):
+    async with log_in(place) as (log, _server):
         for number in (1, 2, 3):
             for seq in range(1, 4):
                 await log.write(write(number, seq))
@@ -118,9 +118,9 @@ async def test_watching_an_aggregate_raises_after_it_is_deleted_recreated_or_tri
 async def test_watching_an_aggregate_retries_reads_that_the_log_temporarily_rejects(
     rejection: LogResponse, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    async with log_in("in process") as (log, scene):
+    async with log_in("in process") as (log, server):
         await log.write(write(1, 1))
-        submit, left = scene.engine.submit, [rejection] * 3
+        submit, left = server.engine.submit, [rejection] * 3
 
         def reject(request: Request, done: Callable[[LogResponse], None]) -> None:
             if isinstance(request, Read) and left:
@@ -128,7 +128,7 @@ async def test_watching_an_aggregate_retries_reads_that_the_log_temporarily_reje
             else:
                 submit(request, done)
 
-        monkeypatch.setattr(scene.engine, "submit", reject)
+        monkeypatch.setattr(server.engine, "submit", reject)
         batches = log.watch(key(1))
         assert await reported(batches, 1) == [1]
         assert not left
@@ -136,7 +136,7 @@ async def test_watching_an_aggregate_retries_reads_that_the_log_temporarily_reje
 
 
 async def test_watching_an_aggregate_raises_if_a_delete_and_recreate_were_missed() -> None:
-    async with log_in("in process") as (log, _scene):
+    async with log_in("in process") as (log, _server):
         await log.write(write(1, 1))
         batches = log.watch(key(1))
         assert await reported(batches, 1) == [1]

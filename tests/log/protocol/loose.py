@@ -15,7 +15,7 @@ Choose = Callable[[Sequence[Any]], Any]
 
 class Node(NamedTuple):
     kind: str
-    """nil, bool, int, float, bin, str, array, map"""
+    """nil, bool, int, float, bin, str, array"""
     value: Any
 
 
@@ -46,16 +46,13 @@ def _parse(data: bytes, at: int) -> tuple[Node, int]:
         length = int.from_bytes(data[at : at + size], "big") if size else byte & 0x1F
         at += size
         return Node(kind, data[at : at + length]), at + length
-    is_map = byte in {0xDE, 0xDF} or 0x80 <= byte <= 0x8F
-    size = {0xDC: 2, 0xDD: 4, 0xDE: 2, 0xDF: 4}.get(byte, 0)
+    size = {0xDC: 2, 0xDD: 4}.get(byte, 0)
     count = int.from_bytes(data[at : at + size], "big") if size else byte & 0x0F
     at += size
     items = []
-    for _ in range(count * (2 if is_map else 1)):
+    for _ in range(count):
         node, at = _parse(data, at)
         items.append(node)
-    if is_map:
-        return Node("map", list(zip(items[::2], items[1::2], strict=True))), at
     return Node("array", items), at
 
 
@@ -78,9 +75,6 @@ def write(node: Node, choose: Choose = first) -> bytes:
         case Node("array", items):
             header = choose(headers(len(items), (0x90, 15), (None, 0xDC, 0xDD)))
             return header + b"".join(write(item, choose) for item in items)
-        case Node("map", pairs):
-            header = choose(headers(len(pairs), (0x80, 15), (None, 0xDE, 0xDF)))
-            return header + b"".join(write(k, choose) + write(v, choose) for k, v in pairs)
     raise AssertionError(node)
 
 

@@ -15,10 +15,6 @@ from landed.log.model import (
     DeletePart,
     Details,
     Event,
-    FeedEntry,
-    FeedKind,
-    FeedPage,
-    FeedRead,
     GetDetails,
     Page,
     Part,
@@ -33,8 +29,6 @@ from landed.log.protocol.messages import (
     Identified,
     Identify,
     Operation,
-    Probe,
-    ProbedLog,
 )
 
 # Both sides of every width that MessagePack knows.
@@ -89,21 +83,6 @@ filters = st.builds(
 )
 batches = st.builds(Batch, u64, ids, st.none() | ids, u64, some_events)
 texts = st.none() | st.text(max_size=30)
-entries = st.builds(
-    lambda position, key, batch, version: FeedEntry(
-        position, key, FeedKind.WRITTEN, batch, version
-    ),
-    u64,
-    keys,
-    batches,
-    u64,
-) | st.builds(
-    lambda position, key, kind, version: FeedEntry(position, key, kind, None, version),
-    u64,
-    keys,
-    st.sampled_from([FeedKind.DELETED, FeedKind.TRIMMED]),
-    u64,
-)
 
 REQUESTS = {
     Operation.DETAILS: st.builds(GetDetails, keys),
@@ -112,8 +91,6 @@ REQUESTS = {
     Operation.TRIM: st.builds(Trim, keys, u64, ids, st.none() | ids),
     Operation.DELETE: st.builds(Delete, ids, _each_key_once(delete_parts), st.none() | ids),
     Operation.IDENTIFY: st.builds(Identify, *[texts] * 5),
-    Operation.FEED: st.builds(FeedRead, u64, u64, u64),
-    Operation.PROBE: st.just(Probe()),
 }
 
 SUCCESSES = {
@@ -129,12 +106,8 @@ SUCCESSES = {
         st.none() | ids,
         st.none() | st.sampled_from(AccessLevel),
         texts,
-        st.none() | st.binary(max_size=300),
+        st.none() | st.binary(min_size=1, max_size=300),
     ),
-    Operation.FEED: st.builds(
-        FeedPage, st.lists(entries, max_size=3).map(tuple), u64, st.booleans()
-    ),
-    Operation.PROBE: st.builds(ProbedLog, ids, u64, u64),
 }
 
 any_request = st.one_of(

@@ -2,13 +2,10 @@
 
 from __future__ import annotations
 
-import json
 import pickle
 from uuid import UUID
 
 import pytest
-from hypothesis import given
-from hypothesis import strategies as st
 
 from landed._internal.errors import (
     ConfigurationError,
@@ -47,7 +44,6 @@ from landed.log.protocol.codes import (
     failure_from,
     failure_of,
     rejection_of,
-    text_for,
 )
 from landed.log.protocol.messages import MUTATIONS, ErrorResponse, Operation
 
@@ -89,8 +85,6 @@ SPOKEN = [
     (READ, Busy(), 11000, {}),
     (DETAILS, AggregateMissing(None), 7001, {}),
     (DETAILS, Unknown("x"), 7002, {"detail": "x"}),
-    (Operation.FEED, Unknown("x"), 1004, {"detail": "x"}),
-    (Operation.PROBE, Busy(), 11000, {}),
 ]  # fmt: skip
 
 E = errors
@@ -268,57 +262,6 @@ def test_a_number_missing_from_a_log_error_response_is_parsed_as_none_and_not_as
     assert error_of(WRITE, taken).highest_seq is None
     conflict = error_of(WRITE, rejection_of(WRITE, failure_from(2003, "not json")))
     assert (conflict.expected, conflict.actual) == (None, None)
-
-
-# --- the text of an error frame -------------------------------------------------------------------
-
-
-def frame_body(failure: ErrorResponse, *, has_correlation: bool) -> bytes:
-    from landed.log.protocol import codec
-
-    text = text_for(failure, body_max=1007, has_correlation=has_correlation)
-    return codec.encode_error(failure.code, text, b"c" * 16 if has_correlation else None)
-
-
-@given(
-    st.dictionaries(
-        st.sampled_from(["detail", "parse_error", "validation_error"]), st.text(max_size=1500)
-    ),
-    st.booleans(),
-    st.sampled_from([100, 255, 2022, 2**16 - 1, 2**16, 2**32 - 1]),
-)
-def test_a_truncated_log_error_response_stays_valid_json_and_keeps_its_numeric_fields(
-    texts, has_correlation, code
-):
-    numbers = {"client_seq": 2**64 - 1, "num_shards": 3, "leader_address": "h" * 100 + ":1"}
-    failure = ErrorResponse(code, {**texts, **numbers})
-    assert len(frame_body(failure, has_correlation=has_correlation)) <= 1007
-    text = text_for(failure, body_max=1007, has_correlation=has_correlation)
-    read = json.loads(text)
-    assert {name: read[name] for name in numbers} == numbers
-    for name, value in texts.items():
-        assert value.startswith(read[name])
-
-
-@pytest.mark.parametrize("letter", ["x", '"', "\\", "\n", "\x00", "ü", "€", "😀"])
-@pytest.mark.parametrize("has_correlation", [True, False])
-@pytest.mark.parametrize("code", [100, 2008, 2**16, 2**32 - 1])
-def test_encoding_an_oversized_error_response_truncates_it_to_within_8_bytes_of_the_size_limit(
-    letter, has_correlation, code
-):
-    body = frame_body(
-        ErrorResponse(code, {"detail": letter * 5000}), has_correlation=has_correlation
-    )
-    assert 1007 - 8 <= len(body) <= 1007
-
-
-def test_an_oversized_error_field_that_cannot_be_truncated_is_dropped():
-    text = text_for(
-        ErrorResponse(2011, {"leader_address": "h" * 2000, "num_shards": 3}),
-        body_max=1007,
-        has_correlation=True,
-    )
-    assert json.loads(text) == {"num_shards": 3}
 
 
 # --- errors as objects ----------------------------------------------------------------------------

@@ -25,17 +25,13 @@ from landed.log.model import (
     Trimmed,
     Write,
 )
+from landed.log.protocol.connection import ClientConnection
 from landed.log.protocol.messages import (
     AccessLevel,
     Identified,
     Identify,
     ListAggregates,
-    ListedOrgs,
-    ListedTypes,
-    ListOrgs,
-    ListTypes,
     Operation,
-    WatchChanges,
 )
 
 HEADER_SIZE = 17
@@ -47,8 +43,6 @@ OPERATION_OF_RESPONSE = {
     3: Operation.WRITE,
     4: Operation.TRIM,
     5: Operation.DELETE,
-    9: Operation.LIST_ORGS,
-    10: Operation.LIST_TYPES,
     16: Operation.IDENTIFY,
 }
 
@@ -80,16 +74,22 @@ class Vector:
         return self.name
 
 
+def client_after(received: bytes = b"", version: int = 3) -> ClientConnection:
+    client = ClientConnection(version, 2**24, 2**24)
+    client.receive(received)
+    return client
+
+
 def section(name: str) -> list[Vector]:
     return [Vector(data) for data in _DATA[name]]
 
 
 def requests(name: str) -> list[Vector]:
-    return [vector for vector in section(name) if vector.is_request]
+    return [v for v in section(name) if v.is_request and v.type in set(Operation)]
 
 
 def successes(name: str) -> list[Vector]:
-    return [v for v in section(name) if not v.is_request and v.type not in {6, 7}]
+    return [v for v in section(name) if not v.is_request and v.type in OPERATION_OF_RESPONSE]
 
 
 def named(name: str) -> Vector:
@@ -180,10 +180,6 @@ def details(data: dict[str, Any]) -> Details:
     )
 
 
-def rows(items: list[dict[str, str]]) -> tuple[tuple[UUID, ...], ...]:
-    return tuple(tuple(map(UUID, item.values())) for item in items)
-
-
 MEANINGS = {
     (True, 1): lambda d: GetDetails(key(d["aggregate_key"])),
     (True, 2): lambda d: Read(key(d["aggregate_key"]), filters(d["filters"])),
@@ -199,22 +195,9 @@ MEANINGS = {
     (True, 5): lambda d: Delete(
         UUID(d["client_id"]), tuple(map(delete_part, d["deletes"])), maybe(UUID, d["user_id"])
     ),
-    (True, 6): lambda d: WatchChanges(
-        d["requested_latency_ms"],
-        d["shard_id"],
-        *(
-            None if d[name] is None else frozenset(map(UUID, d[name]))
-            for name in ("orgs", "aggregate_types", "aggregates")
-        ),
-        maybe(frozenset, d["operation_types"]),
-    ),
-    (True, 7): lambda d: ListOrgs(d["shard_id"], d["cursor"]),
-    (True, 8): lambda d: ListTypes(d["shard_id"], maybe(UUID, d["org_id"]), d["cursor"]),
     (True, 9): lambda d: ListAggregates(
         d["shard_id"], maybe(UUID, d["org_id"]), maybe(UUID, d["aggregate_type_id"]), d["cursor"]
     ),
-    (False, 9): lambda d: ListedOrgs(rows(d["orgs"]), d["next_cursor"]),
-    (False, 10): lambda d: ListedTypes(rows(d["aggregate_types"]), d["next_cursor"]),
     (True, 14): lambda d: Identify(
         d["public_key"], d["nonce"], d["signature"], d["api_key"], d["known_dict_sha256"]
     ),

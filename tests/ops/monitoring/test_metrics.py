@@ -24,7 +24,6 @@ from landed import Key, Landed
 from landed.cli.worker import create_pages, serve_pages
 from landed.db import migrations
 from landed.fastapi import install
-from landed.log.server import metrics as server_metrics
 from landed.ops.monitoring import health, metrics
 from landed.worker.store import broker_status, projection_cursors
 from tests.ops.monitoring.shop import Shop, create_app
@@ -176,7 +175,7 @@ async def test_every_prometheus_metric_has_the_expected_value_after_sample_reque
 
 
 def test_the_documentation_and_the_alert_rules_name_only_metrics_that_landed_exports():
-    served = {metric.name for metric in (*metrics.CATALOG, *server_metrics.CATALOG)}
+    served = {metric.name for metric in metrics.CATALOG}
     guides = [ROOT / "docs/operations/monitoring.md", ROOT / "src/landed/ops/alert_rules.yml"]
     named = {name for path in guides for name in re.findall(r"\blanded_\w+", path.read_text())}
     for path in [ROOT / "README.md", *(ROOT / "docs").rglob("*.md")]:

@@ -5,10 +5,9 @@ import gzip
 import json
 import re
 import sys
-from contextlib import AsyncExitStack, closing
+from contextlib import AsyncExitStack
 from itertools import count
 from pathlib import Path
-from types import SimpleNamespace
 from uuid import UUID, uuid4
 
 import httpx
@@ -27,14 +26,9 @@ from landed.inbox.admission import read_provider_events
 from landed.inbox.classification import find_differences
 from landed.inbox.provider import Provider
 from landed.inbox.registry import sources_of
-from landed.log.limits import Limits
-from landed.log.model import Appended, Write
 from landed.log.offline.models import plan_repair
-from landed.log.protocol.messages import WatchChanges
-from landed.log.server.state import Watches
 from landed.worker.execution.failures import format_traceback
-from tests.log.server.harness import running
-from tests.log.server.peer import CLIENT, dial, event, key, write
+from tests.log.client.node import key
 from tests.support import forked, growth
 from tests.support.growth import assert_linear, assert_linear_in_headers, colliding_id, repeat
 
@@ -379,60 +373,4 @@ def test_the_cost_of_processing_uuids_with_colliding_hashes_is_linear_in_their_n
     def repair(ids: list[UUID]) -> None:
         plan_repair(0, key(1), (), owners=dict(enumerate(ids)), reported=0, is_whole=True)
 
-    def watch(ids: list[UUID]) -> None:
-        watches = Watches(SimpleNamespace(position=0, submit=lambda *_: None), loop, Limits())
-        wanted = [WatchChanges(ids=frozenset({id})) for id in ids]
-        for watcher in [watches.begin(one, list, "ann", None) for one in wanted]:
-            watches.end(watcher)
-
-    with closing(asyncio.new_event_loop()) as loop:
-        for run in (repair, watch):
-            assert_linear(run, {run.__name__: lambda n: list(map(colliding_id, range(n)))}, 640)
-
-
-def test_the_cost_of_a_log_server_request_is_linear_in_its_size():
-    numbers = count(1)
-
-    def many_events(amount: int) -> list[Write]:
-        events = [event(seq + 1, b"") for seq in range(amount)]
-        return [
-            Write.to(
-                key(next(numbers)),
-                events,
-                client_id=CLIENT,
-                expected_version=0,
-                enforce_sequence=True,
-            )
-        ]
-
-    def many_aggregates(amount: int) -> list[Write]:
-        return [write()._replace(parts=tuple(write(next(numbers)).parts[0] for _ in range(amount)))]
-
-    shapes = {
-        "events": many_events,
-        "aggregates": many_aggregates,
-        "bytes": lambda amount: [write(next(numbers), value=bytes(amount * 200))],
-        "pipelined requests": lambda amount: [write(next(numbers)) for _ in range(amount)],
-    }
-
-    async def send(requests: list[Write]) -> None:
-        async with running() as scene, dial(scene.port) as peer:
-            await peer.send(*requests)
-            assert all(type(one) is Appended for one in await peer.responses(len(requests)))
-
-    async def send_garbage(data: bytes) -> None:
-        """Send a valid request whose payload of the same length is replaced, in small pieces."""
-        async with running() as scene, dial(scene.port) as peer:
-            frame = peer.frames([write(value=bytes(len(data)))])[: -len(data)] + data
-            for start in range(0, len(frame), 64):
-                await peer.send_bytes(frame[start : start + 64])
-                await asyncio.sleep(0)
-            peer.writer.write_eof()
-            await peer.rest()
-
-    assert_linear(lambda requests: asyncio.run(send(requests)), shapes, 2_048)
-    garbage = {
-        name: repeat(unit)
-        for name, unit in (("zeros", "\0"), ("ones", "\xff"), ("nesting", "\x91"))
-    }
-    assert_linear(lambda data: asyncio.run(send_garbage(data)), garbage)
+    assert_linear(repair, {"repair": lambda n: list(map(colliding_id, range(n)))}, 640)

@@ -19,7 +19,7 @@ from landed.log import DeviceQueue, connect
 from landed.log.ids import AggregateKey
 from tests.support import forked
 from tests.support.log_file_audit import audit
-from tests.support.log_server import Serving
+from tests.support.log_server import ServerProcess
 
 ROOT = Path(__file__).parents[3]
 
@@ -109,17 +109,15 @@ def rounds(folder: Path, count: int, seed: int) -> None:
     store, log = folder / "queue.db", folder / "log.db"
     promised: dict[int, tuple[UUID, str]] = {}
     clients = set()
-    with Serving(f"sqlite:///{log}") as serving:
+    with ServerProcess(folder) as server:
         for number in range(count):
             saves = rng.randrange(5, 60)
             seeded = seed * 1_000 + number
-            clients.add(run_and_kill(store, serving.port, promised, saves=saves, seed=seeded))
+            clients.add(run_and_kill(store, server.port, promised, saves=saves, seed=seeded))
             audit_store(store, promised)
-        url = f"celeriant://127.0.0.1:{serving.port}"
         with DeviceQueue.open(store) as queue:
-            queue.sync(lambda: connect(url), timeout=60)
+            queue.sync(lambda: connect(server.url), timeout=60)
             status = queue.status()
-        serving.stop()
     (client,) = clients
     assert (status.queued, status.blocked) == (0, ())
     audit_log(log, client, promised)

@@ -64,7 +64,6 @@ def test_idempotent_routes_run_under_simulated_windows(command, tmp_path):
 @pytest.mark.parametrize(
     "command",
     [
-        "log serve --engine memory:",
         "log list sqlite:///log.db",
         "log list postgresql://localhost/log",
     ],

@@ -12,7 +12,6 @@ from landed.log.client.page_size import PageSize
 from landed.log.errors import (
     ConnectionLostError,
     LocalProtocolError,
-    LogRejectedError,
     MalformedWriteError,
     ReadTimeoutError,
     RemoteProtocolError,
@@ -39,7 +38,6 @@ from landed.log.model import (
 )
 from landed.log.protocol.codec import check_types, encode_request
 from landed.log.protocol.fields import MalformedBodyError
-from landed.log.protocol.messages import ListAggregates, ListedAggregates
 
 if TYPE_CHECKING:
     from landed.log.client.watch import FeedFollower
@@ -87,6 +85,10 @@ def check_values(request: Request) -> None:
     """
     try:
         check_types(request)
+        if isinstance(request, FeedRead):
+            if max(request) >= 2**64:
+                raise LocalProtocolError(f"A number in {request} exceeds 64 bits.")
+            return
         if isinstance(request, Read):
             from_version, *others = request.filters
             if others == _UNFILTERED and from_version < 2**64:
@@ -122,37 +124,10 @@ def from_the_start(read: Read) -> Read:
     return read._replace(filters=read.filters._replace(from_version=1))
 
 
-# --- Iteration over paginated reads and listings.
+# --- Iteration over paginated reads.
 
-NO_SUCH_SHARD: Final = 9002
 RESUMES_MAX: Final = 3
 """Maximum consecutive reconnects without receiving a page. A server restart causes one."""
-
-
-async def aggregates_of(
-    request: ListAggregates, fetch: Callable[[ListAggregates], Awaitable[ListedAggregates]]
-) -> AsyncIterator[tuple[AggregateKey, int]]:
-    """Yield the key and current version of each aggregate in the log, except deleted ones.
-
-    ``fetch`` is called to get each page of the server's listing.
-    """
-    seen: set[AggregateKey] = set()
-    while True:
-        try:
-            page = await fetch(request)
-        except LogRejectedError as rejection:
-            if rejection.code == NO_SUCH_SHARD and request.shard:
-                return
-            raise
-        for row in page.rows:
-            if row.key not in seen:
-                seen.add(row.key)
-                if not row.is_deleted:
-                    yield row.key, row.version
-        if page.next_cursor is None:
-            request = request._replace(shard=request.shard + 1, cursor=None)
-        else:
-            request = request._replace(cursor=page.next_cursor)
 
 
 async def batches_of(read: Read, fetch: Callable[[Read], Awaitable[Page]]) -> AsyncIterator[Batch]:
@@ -200,7 +175,6 @@ async def batches_of(read: Read, fetch: Callable[[Read], Awaitable[Page]]) -> As
 # --- The interface
 
 T = TypeVar("T")
-LogRequest = Request | ListAggregates
 
 
 class LogInfo(NamedTuple):
@@ -305,7 +279,7 @@ class Log(ABC):
     async def _read_position(self) -> int:
         return (await self.info()).position
 
-    def aggregates(
+    async def aggregates(
         self, *, org: UUID | None = None, type: UUID | None = None
     ) -> AsyncIterator[tuple[AggregateKey, int]]:
         """Yield ``(key, version)`` for each existing aggregate, optionally filtered, in any order.
@@ -313,10 +287,22 @@ class Log(ABC):
         The result is not a snapshot, so concurrent changes may or may not appear. Listing takes as
         long as reading the feed, and holds all keys in memory.
         """
-        return aggregates_of(ListAggregates(0, org, type), self._list_page)
+        import asyncio  # noqa: PLC0415  # slow to import
 
-    async def _list_page(self, request: ListAggregates) -> ListedAggregates:
-        return await self.ask(request, ListedAggregates, None)
+        seen: set[AggregateKey] = set()
+        page = FeedPage((), 0, is_at_end=False)
+        while not page.is_at_end:
+            page = await self.feed(FeedRead(page.next_after))
+            keys = [
+                key
+                for key in dict.fromkeys(entry.key for entry in page.entries)
+                if key not in seen and org in (None, key.org) and type in (None, key.type)
+            ]
+            seen.update(keys)
+            current = await asyncio.gather(*map(self.details, keys))
+            for key, details in zip(keys, current, strict=True):
+                if not details.is_deleted:
+                    yield key, details.version
 
     async def details(self, key: AggregateKey, *, timeout_s: float | None = None) -> Details:
         """Return an aggregate's metadata, without its events.
@@ -359,12 +345,12 @@ class Log(ABC):
         The page starts after position ``read.after``. The order of the changes is stable.
 
         Raises:
-            NoFeedError: The server does not provide a change feed.
+            NoFeedError: The log is on a Celeriant server.
         """
         return await self.ask(read, FeedPage, timeout_s)
 
     @abstractmethod
-    async def ask(self, request: LogRequest, expected: type[T], timeout_s: float | None, /) -> T:
+    async def ask(self, request: Request, expected: type[T], timeout_s: float | None, /) -> T:
         """Send a protocol request and return its response, which has the type ``expected``."""
 
     @abstractmethod
@@ -372,6 +358,9 @@ class Log(ABC):
         """Return the log's ID, the position of its newest change, and its restore count.
 
         The restore count increases each time the log is restored from a backup.
+
+        Raises:
+            NoFeedError: The log is on a Celeriant server.
         """
 
     @abstractmethod

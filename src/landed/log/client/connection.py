@@ -20,7 +20,6 @@ from typing import TYPE_CHECKING, Final, NamedTuple, cast
 from landed._internal.errors import NotSentError
 from landed.log.client.options import NodeAddress, PoolOptions
 from landed.log.errors import IdentityRejectedError, RemoteProtocolError
-from landed.log.limits import Limits
 from landed.log.protocol.codes import text_of
 from landed.log.protocol.connection import NEED_DATA, ClientConnection, ResponseReceived
 from landed.log.protocol.key_pair import KeyPair
@@ -52,7 +51,7 @@ class Sharing(Enum):
     CHANGE = "change"
     """A write, trim or delete. These wait for a flush, which would delay reads behind them."""
     ALONE = "alone"
-    """A request that needs its own connection because it may be slow, large or close it."""
+    """A request that needs its own connection because it may be slow or large."""
 
 
 class ResponseLost(NamedTuple):
@@ -156,7 +155,7 @@ class PoolConnection(asyncio.BufferedProtocol):
 
     Args:
         loop: The event loop.
-        limits: Frame size limits.
+        options: The pool's options.
         version: The protocol version, one of ``CLIENT_VERSIONS``.
         on_settled: Called when the connection gains capacity.
         on_gone: Called once, after the socket is closed.
@@ -169,14 +168,14 @@ class PoolConnection(asyncio.BufferedProtocol):
     def __init__(
         self,
         loop: asyncio.AbstractEventLoop,
-        limits: Limits,
+        options: PoolOptions,
         *,
         version: int,
         on_settled: Callable[[PoolConnection], None],
         on_gone: Callable[[PoolConnection], None],
     ) -> None:
         self._loop = loop
-        self._wire = ClientConnection(limits, version)
+        self.wire = ClientConnection(version, options.max_request_bytes, options.max_response_bytes)
         self._older = None if version == CLIENT_VERSIONS[0] else version
         self._on_settled = on_settled
         self._on_gone = on_gone
@@ -284,7 +283,7 @@ class PoolConnection(asyncio.BufferedProtocol):
         """Decode the received bytes and complete the matching requests."""
         if self.state is PoolConnectionState.CLOSED:
             return
-        self._wire.receive(self._view[:count])
+        self.wire.receive(self._view[:count])
         try:
             self._take_responses()
         except RemoteProtocolError as error:
@@ -319,7 +318,7 @@ class PoolConnection(asyncio.BufferedProtocol):
 
     def _take_responses(self) -> None:
         queue = self._queue
-        next_response = self._wire.next_response
+        next_response = self.wire.next_response
         while queue:
             request = queue[0]
             decoded = next_response(request.operation)
@@ -341,7 +340,7 @@ class PoolConnection(asyncio.BufferedProtocol):
                 return
         self.kind = None
         self.idle_since = self._loop.time()
-        if self._wire.has_unread:
+        if self.wire.has_unread:
             self._break("unsolicited", "the node sent data without a request")
 
     def _retire(self, reason: str) -> None:
@@ -393,14 +392,12 @@ class Dialler:
         address: NodeAddress,
         *,
         options: PoolOptions,
-        limits: Limits,
         loop: asyncio.AbstractEventLoop,
         on_settled: Callable[[PoolConnection], None],
         on_gone: Callable[[PoolConnection], None],
     ) -> None:
         self._address = address
         self._options = options
-        self._limits = limits
         self._loop = loop
         self._on_settled = on_settled
         self._on_gone = on_gone
@@ -420,7 +417,7 @@ class Dialler:
         flaws = []
         for version in CLIENT_VERSIONS:
             connection = await self._open(version)
-            flaw = await self._identify(connection, version)
+            flaw = await self._identify(connection)
             if flaw is None:
                 return connection
             flaws.append(flaw)
@@ -430,7 +427,7 @@ class Dialler:
             f"{'; '.join(dict.fromkeys(flaws))}"
         )
 
-    async def _identify(self, connection: PoolConnection, version: int) -> str | None:
+    async def _identify(self, connection: PoolConnection) -> str | None:
         """Send the ``Identify`` handshake.
 
         Return ``None`` on success, or a description of the failure.
@@ -443,7 +440,7 @@ class Dialler:
         if self._key_pair is not None:
             identify = self._key_pair.proof(time.time_ns() // 1_000_000)
         identify = identify._replace(api_key=self._options.api_key)
-        frame = ClientConnection(self._limits, version).request(identify, None)
+        frame = connection.wire.request(identify, None)
         ends_at = self._loop.time() + self._options.connect_timeout_s
         request = PendingRequest(
             Operation.IDENTIFY,
@@ -476,7 +473,7 @@ class Dialler:
         has_no_key = request.api_key is None and request.public_key is None
         problem = "requires a key" if has_no_key else "rejected the key"
         detail = text_of(failure.fields, "detail")
-        advice = detail or "set LANDED_API_KEY to a key from `landed log keygen`"
+        advice = detail or "set LANDED_API_KEY to a key from `celeriant keys generate`"
         return IdentityRejectedError(f"{self._address} {problem} ({failure.code}): {advice}")
 
     async def _open(self, version: int) -> PoolConnection:
@@ -489,17 +486,13 @@ class Dialler:
         def create_protocol() -> PoolConnection:
             return PoolConnection(
                 loop,
-                self._limits,
+                self._options,
                 version=version,
                 on_settled=self._on_settled,
                 on_gone=self._on_gone,
             )
 
         host, port = self._address
-        if self._address.is_socket_file:
-            transport, connection = await loop.create_unix_connection(create_protocol, host)
-            connection.connection_made(transport)
-            return connection
         address_infos = await loop.getaddrinfo(host, port, type=socket.SOCK_STREAM)
         addresses = list(dict.fromkeys(info[4][:2] for info in address_infos))
         ends_at = loop.time() + self._options.connect_timeout_s

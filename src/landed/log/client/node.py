@@ -30,7 +30,6 @@ from landed.log.errors import (
     PoolClosedError,
     PoolExhaustedError,
 )
-from landed.log.limits import Limits
 
 # --- Assignment of queued requests to connections, without I/O.
 #
@@ -370,7 +369,6 @@ class Node:
     Args:
         address: The node's address.
         options: The pool's options.
-        limits: Frame size limits.
         loop: The event loop.
         watch: Schedules a call to ``expire`` no later than the given loop time.
         on_event: Receives instrumentation events.
@@ -382,7 +380,6 @@ class Node:
         address: NodeAddress,
         *,
         options: PoolOptions,
-        limits: Limits,
         loop: asyncio.AbstractEventLoop,
         watch: Callable[[float], None],
         on_event: EventCallback,
@@ -390,10 +387,7 @@ class Node:
     ) -> None:
         self.address = address
         self.name = str(address)
-        self.has_extensions = False
-        """Whether the node has ever handled an extension request."""
         self._options = options
-        self._limits = limits
         self._loop = loop
         self._watch = watch
         self._on_event = on_event
@@ -408,7 +402,6 @@ class Node:
         self._dialler = Dialler(
             address,
             options=options,
-            limits=limits,
             loop=loop,
             on_settled=self._on_capacity,
             on_gone=self._on_connection_gone,

@@ -109,12 +109,17 @@ class PoolOptions:
     tls_key: str | None = None
     """The certificate's private key, if it is in a separate file."""
     api_key: str | None = field(default=None, repr=False)
-    """API key from ``landed log keygen``.
+    """API key from ``celeriant keys generate``.
 
-    Requires TLS or a Unix socket. Prefer setting ``LANDED_API_KEY`` to putting it in a URL.
+    Requires TLS. Prefer setting ``LANDED_API_KEY`` to putting it in a URL.
     """
     identity_key: str | None = None
-    """File with the client's RSA key in PEM, which authenticates the client ID derived from it."""
+    """File with a private RSA key, from ``openssl genrsa -out identity.pem 2048``. Requires TLS.
+
+    The server then accepts changes only with the client ID ``UUID(bytes=sha256(der).digest()[15::-1])``,
+    where ``der`` is the output of ``openssl rsa -in identity.pem -pubout -outform DER``. A ``Store``
+    has its own client ID, so give it an API key instead.
+    """
     address_translator: Callable[[str], str] | None = None
     """Maps an address advertised by a node to a reachable one, for NAT and containers."""
 
@@ -135,11 +140,7 @@ class PoolOptions:
             raise ConfigurationError(
                 "tls_ca, tls_cert and tls_key require a celeriant+tls://host:port URL."
             )
-        if (
-            (self.api_key or self.identity_key)
-            and not self.tls
-            and not all(address.startswith("/") for address in addresses)
-        ):
+        if (self.api_key or self.identity_key) and not self.tls:
             raise ConfigurationError(
                 "api_key and identity_key require TLS, but the connection is unencrypted. "
                 "Connect to celeriant+tls://host:port instead."
@@ -149,7 +150,7 @@ class PoolOptions:
         if self.api_key is not None and not _SENDABLE_KEY.fullmatch(self.api_key):
             raise ConfigurationError(
                 "The API key (LANDED_API_KEY) must be one line of 1 to 256 printable ASCII "
-                "characters. Use the key printed by `landed log keygen`."
+                "characters. Use a key printed by `celeriant keys generate`."
             )
         for name in _DURATIONS:
             _check_duration(name, getattr(self, name))
@@ -172,33 +173,24 @@ class PoolOptions:
 
 
 class NodeAddress(NamedTuple):
-    """The host and port of a log server, or the path of its Unix socket."""
+    """The host and port of a log server."""
 
     host: str
-    """A name in lower case, an IP address without brackets, or the path of a Unix socket."""
+    """A name in lower case, or an IP address without brackets."""
     port: int
 
-    @property
-    def is_socket_file(self) -> bool:
-        """Whether the address is a Unix socket path."""
-        return self.host.startswith("/")
-
     def __str__(self) -> str:
-        if self.is_socket_file:
-            return self.host
         return f"[{self.host}]:{self.port}" if ":" in self.host else f"{self.host}:{self.port}"
 
 
 def parse_address(text: str, *, default_port: int | None = None) -> NodeAddress:
-    """Parse ``host:port``, ``[IPv6 address]:port`` or a Unix socket path.
+    """Parse ``host:port`` or ``[IPv6 address]:port``.
 
     The port can be omitted if ``default_port`` is given.
 
     Raises:
         ConfigurationError: The address is invalid.
     """
-    if text.startswith("/"):
-        return NodeAddress(text, 0)
     bracketed = re.fullmatch(r"\[([^\]]+)\](?::(\d{1,5}))?", text)
     plain = re.fullmatch(r"([^:\[\]]+)(?::(\d{1,5}))?", text)
     match = bracketed or plain

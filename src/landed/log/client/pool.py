@@ -1,4 +1,4 @@
-"""The client for remote log servers."""
+"""The client for Celeriant servers."""
 
 from __future__ import annotations
 
@@ -6,9 +6,9 @@ import asyncio
 import math
 import os
 from collections.abc import AsyncIterator, Sequence
-from dataclasses import replace
 from random import Random
 from typing import Final, NamedTuple, TypeVar
+from uuid import UUID
 
 from landed._internal.errors import (
     ConfigurationError,
@@ -17,7 +17,7 @@ from landed._internal.errors import (
     OutcomeUnknownError,
 )
 from landed._internal.instrumentation import EventCallback, ignore_event
-from landed.log.client.base import Log, LogInfo, LogRequest, T, batches_of
+from landed.log.client.base import Log, LogInfo, T, batches_of
 from landed.log.client.connection import (
     PendingRequest,
     RequestEnd,
@@ -31,6 +31,8 @@ from landed.log.errors import (
     BusyError,
     ConnectionLostError,
     LeaderNotFoundError,
+    LogRejectedError,
+    NoFeedError,
     NotLeaderError,
     PoolClosedError,
     PoolExhaustedError,
@@ -38,30 +40,26 @@ from landed.log.errors import (
     ReadTimeoutError,
     RemoteProtocolError,
 )
-from landed.log.limits import Limits
+from landed.log.ids import AggregateKey
 from landed.log.model import (
     Appended,
     Batch,
     Deleted,
     Details,
-    FeedPage,
     FeedRead,
     GetDetails,
     Mutation,
     Page,
     Read,
+    Request,
     Trimmed,
 )
 from landed.log.protocol.codes import error_of
 from landed.log.protocol.connection import ClientConnection, ResponseReceived
 from landed.log.protocol.messages import (
     CLIENT_VERSIONS,
-    EXTENSIONS,
     ListAggregates,
     ListedAggregates,
-    NotUnderstood,
-    Probe,
-    ProbedLog,
     WireRequest,
     operation_of,
 )
@@ -116,10 +114,6 @@ class AddressBook:
         if self.leader == address:
             addresses = self.known
             self.leader = addresses[(addresses.index(address) + 1) % len(addresses)]
-
-    def in_order(self) -> tuple[NodeAddress, ...]:
-        """Return the presumed leader, followed by the other addresses."""
-        return (self.leader, *(address for address in self.known if address != self.leader))
 
 
 class LeaderSearch:
@@ -210,12 +204,9 @@ class Cluster:
         self.jitter = jitter
         self.book = AddressBook([parse_address(text) for text in options.addresses])
         self.is_closed = False
-        self._limits = replace(
-            Limits(),
-            max_request_size=options.max_request_bytes,
-            max_frame_size=options.max_response_bytes,
+        self._encoder = ClientConnection(
+            CLIENT_VERSIONS[0], options.max_request_bytes, options.max_response_bytes
         )
-        self._encoder = ClientConnection(self._limits, CLIENT_VERSIONS[0])
         self._nodes: dict[NodeAddress, Node] = {}
         self._loop: asyncio.AbstractEventLoop | None = None
         self._process = 0
@@ -249,13 +240,7 @@ class Cluster:
         return PoolCall(policy, ends_at=self.now() + timeout_s, guess=self.book.leader)
 
     async def exchange(
-        self,
-        address: NodeAddress,
-        request: WireRequest,
-        kind: Sharing,
-        call: PoolCall,
-        *,
-        wait_s: float = 0.0,
+        self, address: NodeAddress, request: WireRequest, kind: Sharing, call: PoolCall
     ) -> RequestEnd:
         """Send a request to one log server, without retrying, and return the result.
 
@@ -264,7 +249,6 @@ class Cluster:
             request: The request to send.
             kind: The request's category, which decides what may share its connection.
             call: The request's deadline and attempt counter. The counter is updated.
-            wait_s: Seconds to add to the response timeout, for a long-polling request.
 
         Raises:
             RequestTooLargeError, LocalProtocolError: The request cannot be encoded and was not
@@ -283,7 +267,7 @@ class Cluster:
             correlation,
             self._loop.create_future(),
             wait_until=self._loop.time() + self.options.acquire_timeout_s,
-            response_timeout_s=self.options.request_timeout_s + wait_s,
+            response_timeout_s=self.options.request_timeout_s,
             give_up_at=call.ends_at,
         )
         node = self.node(address)
@@ -308,7 +292,6 @@ class Cluster:
             node = Node(
                 address,
                 options=self.options,
-                limits=self._limits,
                 loop=self._loop,
                 watch=self._watch,
                 on_event=self.on_event,
@@ -416,9 +399,9 @@ MutationResponse = Appended | Trimmed | Deleted
 _LEADERLESS: Final = (NotLeaderError, NotSentError, ConnectionLostError)
 """Errors that can indicate that there is currently no leader."""
 _MUTATION_RESPONSES: Final = (Appended, Trimmed, Deleted)
-ReadResponse = Page | Details | FeedPage | ProbedLog | ListedAggregates
-_READ_RESPONSES: Final = (Page, Details, FeedPage, ProbedLog, ListedAggregates)
-ReadRequest = Read | GetDetails | FeedRead | Probe | ListAggregates
+ReadResponse = Page | Details | ListedAggregates
+_READ_RESPONSES: Final = (Page, Details, ListedAggregates)
+ReadRequest = Read | GetDetails | ListAggregates
 
 
 # --- Writes ---
@@ -576,7 +559,7 @@ def _translate_address(cluster: Cluster, advertised: str | None) -> NodeAddress 
 
 
 async def send_read(
-    cluster: Cluster, request: ReadRequest, kind: Sharing, call: PoolCall, *, wait_s: float = 0.0
+    cluster: Cluster, request: ReadRequest, kind: Sharing, call: PoolCall
 ) -> ReadResponse:
     """Send a read to the leader, or to other nodes if the policy allows.
 
@@ -594,7 +577,7 @@ async def send_read(
     search_until = min(cluster.now() + cluster.options.leader_search_timeout_s, call.ends_at)
     pause_s = SEARCH_FIRST_S
     while True:
-        outcome = await _try_read_nodes(cluster, request, kind, call, wait_s=wait_s)
+        outcome = await _try_read_nodes(cluster, request, kind, call)
         if not isinstance(outcome, LandedError):
             return outcome
         left_s = search_until - cluster.now()
@@ -609,7 +592,7 @@ async def send_read(
 
 
 async def _try_read_nodes(
-    cluster: Cluster, request: ReadRequest, kind: Sharing, call: PoolCall, *, wait_s: float
+    cluster: Cluster, request: ReadRequest, kind: Sharing, call: PoolCall
 ) -> ReadResponse | LandedError:
     """Send a read to each server that the consistency setting allows, until one serves it.
 
@@ -619,7 +602,7 @@ async def _try_read_nodes(
     address: NodeAddress | None = search.first
     last_error: LandedError | None = None
     while address is not None and (last_error is None or cluster.now() < call.ends_at):
-        result = await _send_read(cluster, address, request, kind, call, wait_s=wait_s)
+        result = await cluster.exchange(address, request, kind, call)
         has_redirect = False
         if isinstance(result, ResponseReceived):
             if isinstance(result.response, _READ_RESPONSES):
@@ -644,41 +627,6 @@ async def _try_read_nodes(
     return last_error
 
 
-async def _send_read(
-    cluster: Cluster,
-    address: NodeAddress,
-    request: ReadRequest,
-    kind: Sharing,
-    call: PoolCall,
-    *,
-    wait_s: float,
-) -> RequestEnd:
-    """Send a read request to one server and return the result.
-
-    A third-party server may disconnect when it gets a request that only Landed supports. Such a
-    request is retried once, and a second disconnect is returned as ``NotUnderstood``. There is no
-    retry if the server is known to support Landed's extensions.
-    """
-    if isinstance(request, Probe) and cluster.node(address).has_extensions:
-        kind = Sharing.READ  # this server will not disconnect, and SafeLoop asks after many reads
-    result = await cluster.exchange(address, request, kind, call, wait_s=wait_s)
-    if operation_of(request) not in EXTENSIONS:
-        return result
-    node = cluster.node(address)
-    if _is_disconnect(result) and not node.has_extensions:
-        result = await cluster.exchange(address, request, kind, call, wait_s=wait_s)
-        if _is_disconnect(result):
-            return ResponseReceived(NotUnderstood(), None)
-    if isinstance(result, ResponseReceived) and isinstance(result.response, FeedPage | ProbedLog):
-        node.has_extensions = True
-    return result
-
-
-def _is_disconnect(result: RequestEnd) -> bool:
-    # Closing a socket with unread input sends a reset instead of EOF.
-    return isinstance(result, ResponseLost) and result.reason in ("eof", "reset")
-
-
 def _read_error(lost: ResponseLost) -> LandedError:
     if lost.reason == "timeout":
         return ReadTimeoutError(lost.detail)
@@ -688,6 +636,11 @@ def _read_error(lost: ResponseLost) -> LandedError:
 
 
 # --- The pool
+
+_NO_SUCH_SHARD: Final = 9002
+_NO_FEED: Final = (
+    "Celeriant has no change feed and no log identity. Use a log on PostgreSQL or SQLite."
+)
 
 
 class Pool(Log):
@@ -729,19 +682,16 @@ class Pool(Log):
         strict._policy = RequestPolicy(Consistency.LEADER_STRICT, 0)
         return strict
 
-    async def ask(self, request: LogRequest, expected: type[T], timeout_s: float | None, /) -> T:
+    async def ask(self, request: Request, expected: type[T], timeout_s: float | None, /) -> T:
         """Send a request and return its response, retrying only when that is safe."""
         call = self._cluster.begin(self._policy, timeout_s)
         response: object
         if isinstance(request, Mutation):
             response = await send_mutation(self._cluster, request, call)
+        elif isinstance(request, FeedRead):
+            raise NoFeedError(_NO_FEED)
         else:
-            kind = Sharing.READ
-            wait_s = 0.0
-            if isinstance(request, FeedRead):
-                kind = Sharing.ALONE
-                wait_s = request.wait_ms / 1000
-            response = await send_read(self._cluster, request, kind, call, wait_s=wait_s)
+            response = await send_read(self._cluster, request, Sharing.READ, call)
         assert isinstance(response, expected)
         return response
 
@@ -758,16 +708,34 @@ class Pool(Log):
         assert isinstance(page, Page)
         return page
 
-    async def info(self, *, timeout_s: float | None = None) -> LogInfo:
-        """Return the log's ID, its restore counter and the position of its newest change.
+    async def aggregates(
+        self, *, org: UUID | None = None, type: UUID | None = None
+    ) -> AsyncIterator[tuple[AggregateKey, int]]:
+        """Yield ``(key, version)`` for each existing aggregate, shard by shard."""
+        request = ListAggregates(0, org, type)
+        seen: set[AggregateKey] = set()  # a later page can repeat an aggregate in an older state
+        while True:
+            call = self._cluster.begin(self._policy, None)
+            try:
+                page = await send_read(self._cluster, request, Sharing.READ, call)
+            except LogRejectedError as rejection:
+                if rejection.code == _NO_SUCH_SHARD and request.shard:
+                    return
+                raise
+            assert isinstance(page, ListedAggregates)
+            for row in page.rows:
+                if row.key not in seen:
+                    seen.add(row.key)
+                    if not row.is_deleted:
+                        yield row.key, row.version
+            if page.next_cursor is None:
+                request = request._replace(shard=request.shard + 1, cursor=None)
+            else:
+                request = request._replace(cursor=page.next_cursor)
 
-        Raises:
-            NoFeedError: The server does not support Landed's protocol extensions.
-        """
-        call = self._cluster.begin(self._policy, timeout_s)
-        probed = await send_read(self._cluster, Probe(), Sharing.ALONE, call)
-        assert isinstance(probed, ProbedLog)
-        return LogInfo(*probed)
+    async def info(self, *, timeout_s: float | None = None) -> LogInfo:  # noqa: ARG002
+        """Raise ``NoFeedError`` without contacting the server, because Celeriant has no log identity."""
+        raise NoFeedError(_NO_FEED)
 
     async def close(self, *, grace_s: float | None = None) -> None:
         """Reject new requests, wait for pending ones and close all connections. Idempotent.

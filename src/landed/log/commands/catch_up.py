@@ -117,13 +117,7 @@ class CatchUpReader(Generic[S]):
         known_log = self.known_log
         try:
             info = await self.info()
-        except NoFeedError as error:
-            # Two lost connections look the same to a pool, and must not turn the guard off.
-            if known_log.epoch is not None:
-                raise ReadFailedError(
-                    "The server no longer reports the log's identity. If it was replaced by "
-                    "another kind of server, restart this process."
-                ) from error
+        except NoFeedError:
             epoch = None
         else:
             epoch = info.log_id, info.restore_epoch

@@ -16,7 +16,6 @@ from landed.log.errors import (
     InvalidWriteError,
     LogRejectedError,
     NodeFailedError,
-    NoFeedError,
     NotAllowedError,
     NotLeaderError,
     RequestTooLargeError,
@@ -46,7 +45,6 @@ from landed.log.model import (
     VersionConflict,
 )
 from landed.log.protocol.messages import (
-    EXTENSIONS,
     MUTATIONS,
     ErrorResponse,
     NotUnderstood,
@@ -56,7 +54,7 @@ from landed.log.protocol.messages import (
 
 # --- Conversion between the log's rejections and the protocol's error responses.
 #
-# Codes that Landed servers never send remain a ``ErrorResponse``, which preserves the code.
+# The engines' rejections get the same codes. A code without a rejection stays an ``ErrorResponse``.
 
 Fields = Mapping[str, object]
 
@@ -105,16 +103,11 @@ _CODES: Final[Mapping[Operation, Mapping[type, int]]] = {
         **_EVERYWHERE,
     },
     Operation.DETAILS: {AggregateMissing: 7001, Unknown: 7002, NotLeader: 2011, **_EVERYWHERE},
-    Operation.FEED: {Unknown: 1004, NotLeader: 2011, **_EVERYWHERE},
-    Operation.PROBE: {Unknown: 1004, NotLeader: 2011, **_EVERYWHERE},
-    Operation.WATCH: {Unknown: 8004, **_EVERYWHERE},
-    Operation.LIST_ORGS: {Unknown: 5000, **_EVERYWHERE},
-    Operation.LIST_TYPES: {Unknown: 5001, **_EVERYWHERE},
     Operation.LIST_AGGREGATES: {Unknown: 5002, **_EVERYWHERE},
     Operation.IDENTIFY: {**_EVERYWHERE},
 }
 
-VALUES: Final[Mapping[Operation, Mapping[int, Any]]] = {
+_REJECTIONS: Final[Mapping[Operation, Mapping[int, Any]]] = {
     operation: {code: kind for kind, code in codes.items()} | {_NOTHING_TO_ROUTE_BY: Misrouted}
     for operation, codes in _CODES.items()
 }
@@ -146,8 +139,7 @@ Leading fields, such as the key, are not transmitted.
 
 
 JUMP_ALLOWED_BY: Final = (
-    "If your writers use timestamps as sequences, set client_seq_jump_max=0 in the log's "
-    "URL or with `landed log serve --set`."
+    "If your writers use timestamps as sequences, set client_seq_jump_max=0 in the log's URL."
 )
 
 
@@ -185,7 +177,7 @@ def failure_of(operation: Operation, response: WireResponse) -> ErrorResponse:
     if isinstance(response, Misrouted) and response.is_nothing:
         code = _NOTHING_TO_ROUTE_BY
     names = _FIELDS[type(response)]
-    # An error response holds one conflict. Versions 4 and 5 have a message that lists all.
+    # An error response holds one conflict. Version 5 has a message that lists all.
     details = response[:3] if isinstance(response, VersionConflict) else response
     values = details[len(details) - len(names) :]
     # An empty string is equivalent to a missing field.
@@ -206,7 +198,7 @@ def rejection_of(
 
     Return ``failure`` unchanged if no class exists for its error code.
     """
-    kind = VALUES[operation].get(failure.code)
+    kind = _REJECTIONS[operation].get(failure.code)
     if kind is None:
         return failure
     details = [_field(failure.fields, name) for name in _FIELDS[kind]]
@@ -223,66 +215,6 @@ def _field(fields: Fields, name: str) -> Any:
         # An empty address also means that the leader is unknown.
         return text_of(fields, name) or None
     return number_of(fields, name)
-
-
-# --- Error messages ---
-
-_FREE_TEXT: Final = frozenset({"detail", "parse_error", "validation_error", "compilation_error"})
-"""Human-readable fields, which may be truncated. A truncated address would be misleading."""
-
-
-def _text_bytes_max(failure: ErrorResponse, body_max: int, *, has_correlation: bool) -> int:
-    """Return how many bytes of an error frame are available for its message text."""
-    array_header_bytes = 1
-    correlation_bytes = 18 if has_correlation else 1
-    code_bytes = 3 if failure.code < 2**16 else 5
-    text_header_bytes = 3
-    return body_max - array_header_bytes - correlation_bytes - code_bytes - text_header_bytes
-
-
-def text_for(failure: ErrorResponse, *, body_max: int, has_correlation: bool) -> str:
-    """Return the message text of an error response, shortened to fit a ``body_max``-byte body.
-
-    The text is ``failure.fields`` as JSON, or ``failure.text`` if that is set and there are no
-    fields. To shorten the JSON, long strings are truncated first, and then whole fields are
-    dropped.
-
-    The JSON must stay free of added whitespace, because the protocol's Rust client searches for the
-    exact string ``"leader_address":"``.
-    """
-    room = _text_bytes_max(failure, body_max, has_correlation=has_correlation)
-    fields = {name: _make_printable(value) for name, value in failure.fields.items()}
-    if not fields and failure.text:
-        return str(_make_printable(failure.text)).encode()[:room].decode(errors="ignore")
-    encoded = msgspec.json.encode(fields)
-    while len(encoded) > room:
-        _shorten(fields, len(encoded) - room)
-        encoded = msgspec.json.encode(fields)
-    return encoded.decode()
-
-
-def _make_printable(value: object) -> object:
-    """Replace characters that UTF-8 cannot encode, such as surrogates in file names."""
-    return value.encode(errors="replace").decode() if isinstance(value, str) else value
-
-
-def _shorten(fields: dict[str, object], excess: int) -> None:
-    """Make an error response's fields smaller, so that they fit in the message.
-
-    The longest free-text field is truncated. If there is none, the longest field is removed.
-    """
-    texts = {
-        name: value
-        for name, value in fields.items()
-        if name in _FREE_TEXT and isinstance(value, str) and value
-    }
-    if texts:
-        name = max(texts, key=lambda name: len(texts[name]))
-        # A character takes at most six bytes of JSON, so this never removes too much.
-        fields[name] = texts[name][: -(excess // 6 + 1)]
-        return
-    longest = max(fields, key=lambda name: len(msgspec.json.encode(fields[name])) + len(name))
-    del fields[longest]
 
 
 def failure_from(code: int, text: str) -> ErrorResponse:
@@ -342,7 +274,10 @@ def error_of(
         TypeError: The response is a success.
     """
     if isinstance(response, NotUnderstood):
-        return _not_understood(operation)
+        return LogRejectedError(
+            "The node could not decode the request and did nothing. Check the node's version and "
+            "its limit on the size of a request."
+        )
     failure = response if isinstance(response, ErrorResponse) else failure_of(operation, response)
     key = getattr(response, "key", None)
     row = TABLE.get(failure.code)
@@ -360,15 +295,6 @@ def error_of(
     if isinstance(response, VersionConflict) and isinstance(error, VersionConflictError):
         error.others = response.others
     return error
-
-
-def _not_understood(operation: Operation) -> LandedError:
-    if operation in EXTENSIONS:
-        return NoFeedError()
-    return LogRejectedError(
-        "The node could not decode the request and did nothing. The request may exceed "
-        "max_request_size or be malformed, or the node may require a key (LANDED_API_KEY)."
-    )
 
 
 def _unlisted_code_error(failure: ErrorResponse, *, is_change: bool) -> LandedError:
@@ -408,8 +334,8 @@ def _misrouted_error(
 ) -> LandedError:
     return InvalidWriteError(
         f"{_describe(row, failure)}. One write cannot span shards. Keep each organization on one "
-        "shard: start Celeriant with `--routing-rule org_id`, or `landed log serve` with "
-        "`--set routing_rule=org_id`.",
+        "shard: start Celeriant with `--routing-rule org_id`, or create any other log with "
+        "routing_rule=org_id in its URL.",
         code=row.code,
         fields=dict(failure.fields),
     )
@@ -522,7 +448,7 @@ _ROWS: Iterable[ErrorCode] = (
     ErrorCode(2027, "REGISTER_SCHEMA_CANNOT_ACCEPT_WRITES", _R, "not the leader", _LEADER, _not_leader),
     ErrorCode(2028, "REGISTER_SCHEMA_REPLICATION_ERROR", _U, "replication failed", _D, _unknown_outcome_error),
     ErrorCode(2029, "REGISTER_SCHEMA_COORDINATION_FAILED", _U, "some shards did not confirm", ("failed_shard_count", "total_shards"), _unknown_outcome_error),
-    # Landed extensions
+    # only from Landed's engines
     ErrorCode(2900, "WRITE_SEQUENCE_JUMP", _N, "the client sequence is too far above the highest one", (*_SEQS, "detail"), _invalid_error),
     ErrorCode(2901, "WRITE_TOO_LARGE", _N, "the write is too large", ("size", "allowed", "detail"), _too_large),
     # trims

@@ -12,32 +12,24 @@ from typing import Final, NamedTuple
 from uuid import UUID
 
 from landed.log.ids import AggregateKey, ClientId
-from landed.log.model import Delete, FeedRead, GetDetails, LogResponse, Read, Request, Trim, Write
+from landed.log.model import Delete, GetDetails, LogResponse, Read, Trim, Write
 from landed.log.model.types import U64
 
 
 class Operation(IntEnum):
-    """A request's message type. Values from 1000 are Landed extensions."""
+    """A request's message type."""
 
     DETAILS = 1
     READ = 2
     WRITE = 3
     TRIM = 4
     DELETE = 5
-    WATCH = 6
-    LIST_ORGS = 7
-    LIST_TYPES = 8
     LIST_AGGREGATES = 9
     IDENTIFY = 14
-    FEED = 1000
-    PROBE = 1001
 
 
 MUTATIONS = frozenset({Operation.WRITE, Operation.TRIM, Operation.DELETE})
 """Operations that change the log. Without a response, their outcome is unknown."""
-
-EXTENSIONS = frozenset({Operation.FEED, Operation.PROBE})
-"""Operations that only Landed servers support."""
 
 
 class Identify(NamedTuple):
@@ -83,44 +75,8 @@ class Identified(NamedTuple):
     access_level: AccessLevel | None = None
     """``None`` if the node has no API keys."""
     dictionary_sha256: str | None = None
-    """Hash of the dictionary that the node compresses responses with. Landed servers set none."""
+    """Hash of the dictionary that the node compresses responses with."""
     dictionary: bytes | None = None
-
-
-class Probe(NamedTuple):
-    """A request for the log's ID, how often it was restored from a backup, and its last position.
-
-    This request is a Landed extension of the protocol, so other servers do not support it.
-    """
-
-
-class ProbedLog(NamedTuple):
-    """The response to a ``Probe`` request.
-
-    It has the log's ID, a count of restores from a backup, and the position of the newest change.
-    """
-
-    log_id: UUID
-    restore_epoch: int
-    """Incremented each time the log is restored from a backup."""
-    position: int
-    """Position of the newest feed entry, or 0 if the log is empty."""
-
-
-class ListOrgs(NamedTuple):
-    """Request for a page of the organizations that have aggregates."""
-
-    shard: U64 = 0
-    cursor: U64 | None = None
-    """The previous page's ``next_cursor``."""
-
-
-class ListTypes(NamedTuple):
-    """Request for a page of aggregate types, optionally filtered by organization."""
-
-    shard: U64 = 0
-    org: UUID | None = None
-    cursor: U64 | None = None
 
 
 class ListAggregates(NamedTuple):
@@ -132,32 +88,12 @@ class ListAggregates(NamedTuple):
     cursor: U64 | None = None
 
 
-class ListedOrgs(NamedTuple):
-    """One page of the response to ``ListOrgs``, with the ids of organizations.
-
-    An organization can appear on several pages. ``next_cursor`` is ``None`` on the last page.
-    """
-
-    rows: tuple[tuple[UUID], ...]
-    next_cursor: int | None
-
-
-class ListedTypes(NamedTuple):
-    """A page of ``(organization, aggregate type)`` pairs."""
-
-    rows: tuple[tuple[UUID, UUID], ...]
-    next_cursor: int | None
-
-
 class ListedAggregate(NamedTuple):
-    """One aggregate in a listing: its key, deletion status, version range and last change time."""
+    """One aggregate in a listing."""
 
     key: AggregateKey
     is_deleted: bool
-    first_version: int
     version: int
-    last_ms: int
-    """0 if the aggregate is deleted."""
 
 
 class ListedAggregates(NamedTuple):
@@ -165,52 +101,6 @@ class ListedAggregates(NamedTuple):
 
     rows: tuple[ListedAggregate, ...]
     next_cursor: int | None
-
-
-class ChangeKind(IntEnum):
-    """The type of change in a watch notification."""
-
-    DELETED = 0
-    WRITTEN = 1
-    TRIMMED = 3
-    CREATED = 5
-    """Sent in addition to ``WRITTEN`` for version 1."""
-
-
-class WatchChanges(NamedTuple):
-    """A request to be notified of changes to aggregates until the connection closes.
-
-    A change is reported only if it matches every filter field that is not ``None``.
-    """
-
-    latency_ms: U64 | None = None
-    """Interval over which changes are batched."""
-    shard: U64 | None = None
-    orgs: frozenset[UUID] | None = None
-    types: frozenset[UUID] | None = None
-    ids: frozenset[UUID] | None = None
-    """Aggregate IDs."""
-    kinds: frozenset[int] | None = None
-
-
-class Change(NamedTuple):
-    """A notification that an aggregate changed. It does not include the events."""
-
-    key: AggregateKey
-    kind: ChangeKind
-    first: int | None = None
-    last: int | None = None
-    """``first`` and ``last`` are the range of versions written."""
-    keep_from: int | None = None
-
-
-class Changes(NamedTuple):
-    """The changes that a server sends to a subscribed client in one message.
-
-    A message without changes is a keep-alive.
-    """
-
-    changes: tuple[Change, ...]
 
 
 class ErrorResponse(NamedTuple):
@@ -229,17 +119,12 @@ class ErrorResponse(NamedTuple):
 class NotUnderstood(NamedTuple):
     """A response that means that the server could not decode the request.
 
-    The server did nothing and closes the connection. In response to ``FeedRead`` or ``Probe``, it
-    means that the server does not support these Landed-only requests.
+    The server did nothing and closes the connection.
     """
 
 
-ListRequest = ListOrgs | ListTypes | ListAggregates
-Listed = ListedOrgs | ListedTypes | ListedAggregates
-WireRequest = Request | Identify | Probe | ListOrgs | ListTypes | ListAggregates | WatchChanges
-WireResponse = (
-    LogResponse | Identified | ProbedLog | ListedOrgs | ListedTypes | ListedAggregates | Changes
-)
+WireRequest = Write | Trim | Delete | Read | GetDetails | Identify | ListAggregates
+WireResponse = LogResponse | Identified | ListedAggregates
 
 _OPERATIONS: Mapping[type, Operation] = {
     GetDetails: Operation.DETAILS,
@@ -248,11 +133,6 @@ _OPERATIONS: Mapping[type, Operation] = {
     Trim: Operation.TRIM,
     Delete: Operation.DELETE,
     Identify: Operation.IDENTIFY,
-    FeedRead: Operation.FEED,
-    Probe: Operation.PROBE,
-    WatchChanges: Operation.WATCH,
-    ListOrgs: Operation.LIST_ORGS,
-    ListTypes: Operation.LIST_TYPES,
     ListAggregates: Operation.LIST_AGGREGATES,
 }
 
@@ -270,8 +150,6 @@ HEADER_SIZE: Final = HEADER.size
 FIXED_BODY_MAX: Final = 1007
 """Maximum body size of a fixed-size frame: 1024 bytes minus the header."""
 
-VERSION: Final = 3
-"""The default protocol version."""
 CLIENT_VERSIONS: Final = (5, 3)
 """The versions that the client supports, newest first. Their requests differ only in the header."""
 _PLAIN: Final = 0
@@ -282,8 +160,6 @@ _new = tuple.__new__  # bypasses the constructor for speed
 PROTOCOL_ERROR_TYPE: Final = 6
 ERROR_TYPE: Final = 7
 
-REQUESTS_FIXED: Final = frozenset({1, 2, 4, 5, 6, 7, 8, 9, 14, 1000, 1001})
-"""Request types whose body is limited to ``FIXED_BODY_MAX``."""
 
 RESPONSE_TYPES: Final = {
     Operation.DETAILS: 1,
@@ -291,20 +167,15 @@ RESPONSE_TYPES: Final = {
     Operation.WRITE: 3,
     Operation.TRIM: 4,
     Operation.DELETE: 5,
-    Operation.WATCH: 8,
-    Operation.LIST_ORGS: 9,
-    Operation.LIST_TYPES: 10,
     Operation.LIST_AGGREGATES: 11,
     Operation.IDENTIFY: 16,
-    Operation.FEED: 1000,
-    Operation.PROBE: 1001,
 }
 """The message type of each operation's success response."""
 
 CONFLICT_TYPES: Final = {Operation.WRITE: 13, Operation.DELETE: 14}
-"""The message type of a version conflict, from version 4 on."""
+"""The message type of a version conflict, in version 5."""
 
-RESPONSES_VARIABLE: Final = frozenset({2, 8, 9, 10, 11, 13, 14, 16, 1000})
+RESPONSES_VARIABLE: Final = frozenset({2, 11, 13, 14, 16})
 """Response types that may be larger than ``FIXED_BODY_MAX``."""
 
 
@@ -339,7 +210,7 @@ class Header(NamedTuple):
         return None
 
 
-def frame(type: int, body: bytes, *, version: int = VERSION) -> bytes:
+def frame(type: int, body: bytes, *, version: int) -> bytes:
     """Return the body with a frame header prepended."""
     size = len(body)
     return HEADER.pack(version, type, size, size, _PLAIN) + body
@@ -393,15 +264,6 @@ class FrameBuffer:
         if length > _LARGE_BYTES or end == len(data):
             self._compact()  # free the memory now, because the next call may be much later
         return body
-
-    def rest(self) -> bytearray:
-        """Return the internal buffer of unread bytes, without copying it.
-
-        To consume a frame, delete its bytes from the start of the returned buffer.
-        """
-        if self._start:
-            self._compact()
-        return self._data
 
     def clear(self) -> None:
         """Discard all buffered bytes, including any partly received frame."""

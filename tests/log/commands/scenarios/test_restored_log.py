@@ -12,7 +12,7 @@ import pytest
 from demo.banking.domain import account_key
 from landed.log import CommandRejected
 from landed.log.commands.models import ResponseSource, StateAt, Unavailable
-from landed.log.errors import ConnectFailedError, NoFeedError
+from landed.log.errors import ConnectFailedError
 from landed.log.model import Read
 from tests.log.commands.scenarios.faulty import Pause
 from tests.log.commands.scenarios.fleet import Fleet, Replica, X, Y, done, fleet, key
@@ -143,17 +143,3 @@ async def test_a_command_does_not_fail_on_an_aggregate_that_a_restore_has_lost()
         assert await replica.loop.read_state(account_key(Y)) == StateAt(5, 1)
         replica.log.swap(restored.log)
         assert isinstance(await replica.withdraw(Y, 50, key("K1")), CommandRejected)
-
-
-async def test_a_replica_keeps_its_guard_if_the_server_stops_reporting_the_logs_identity(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
-    async def not_understood(**_options):
-        raise NoFeedError
-
-    async with two_logs(lost=100, restored=7) as (replica, restored):
-        assert await replica.loop.read_state(account_key(X)) == StateAt(100, 1)
-        replica.log.swap(restored.log)
-        with monkeypatch.context() as patch:
-            patch.setattr(replica.log, "info", not_understood)
-            assert isinstance(await replica.withdraw(X, 50, key("K1")), Unavailable)
