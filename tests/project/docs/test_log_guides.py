@@ -33,7 +33,7 @@ from landed.log import (
 from tests.aggregates.shop import Card, Redeemed, Shop, evolve_card, issue, redeem
 from tests.project.docs.shop import Redemption
 from tests.support import forked
-from tests.support.log_server import ServerProcess
+from tests.support.log_server import serving
 from tests.support.pages import ROOT, Page
 
 pytestmark = pytest.mark.real_loop
@@ -229,14 +229,14 @@ def record(_card: Card, event: aggregates.Event) -> list[aggregates.Event]:
     return [event]
 
 
-def test_the_example_of_a_store_on_celeriant_runs(tmp_path):
-    with ServerProcess(tmp_path, "--routing-rule=org_id") as server:
+async def test_the_example_of_a_store_on_celeriant_runs():
+    async with serving() as server:
         page = Page("docs/log/storage.md", Store=Store, landed=Landed("shop"))
-        page.placeholders["log.example:10000"] = f"127.0.0.1:{server.port}"
-        page.run_sync("celeriant://")
+        page.placeholders["celeriant://log.example:10000"] = server.url
+        await page.run("celeriant://")
         card = page["store"].aggregate("card", Card(), evolve_card)["gift-1"]
-        assert page["store"].execute_sync(card, issue, 5, key=Key.shared("1")).version == 1
-        page["landed"].close_sync()
+        assert (await page["store"].execute(card, issue, 5, key=Key.shared("1"))).version == 1
+        await page["landed"].close()
 
 
 async def test_the_statement_that_backs_up_a_sqlite_log_runs():
