@@ -89,7 +89,6 @@ def test_the_cli_reads_only_server_and_worker_options_from_environment_variables
     commands = [cli.app.get_command(None, name) for name in cli.app.list_commands(None)]
     read = {one.opts[0] for command in commands for one in options_of(command) if one.envvar}
     assert read == {
-        *("--engine", "--listen", "--admin"),
-        *("--callers", "--tls-cert", "--tls-key", "--tls-client-ca", "--set"),
+        *("--listen", "--admin"),
         *("--queues", "--concurrency", "--processes", "--grace", "--log-format"),
     }

@@ -144,7 +144,7 @@ def tables(text: str, database: Path) -> Iterator[str]:
 
 
 def metrics() -> Iterator[str]:
-    """Yield the application's metrics and those of the log server, with their labels."""
+    """Yield the application's metrics, with their labels."""
     for metric in app_metrics.CATALOG:
         yield f"{metric.name}({', '.join(metric.labels)})"
 
