@@ -33,6 +33,7 @@ from landed.log import (
     SequencedWriter,
     connect,
 )
+from landed.log.model import GetDetails
 from landed.log.protocol.messages import ErrorResponse
 from tests.aggregates.shop import Card, Issued, Shop, evolve_card, issue, move, redeem
 from tests.aggregates.test_cli import cli
@@ -203,6 +204,20 @@ def test_a_transfer_to_a_new_card_is_readable_although_a_replica_looked_for_it(r
             balance(reader, id)
             writing.result()
     assert {balance(reader, id) for id in ids} == {1}
+
+
+async def test_a_load_succeeds_if_the_card_is_created_between_its_requests(monkeypatch):
+    async def create_before_details(request: Any) -> object:
+        if isinstance(request, GetDetails):
+            monkeypatch.setattr(node, "respond", respond)
+            await writer.store.execute(writer.cards["new"], issue, 5, key=new_key())
+        return await respond(request)
+
+    async with serving() as node, started(node.url) as writer, started(node.url) as reader:
+        assert (await reader.store.load(reader.cards["new"])).state == Card(0)
+        respond = node.respond
+        monkeypatch.setattr(node, "respond", create_before_details)
+        assert (await reader.store.load(reader.cards["new"])).state == Card(5)
 
 
 def copy(original: Card, copies: dict[str, Card]):

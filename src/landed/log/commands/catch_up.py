@@ -222,13 +222,23 @@ async def _fold_to_end(
     Return ``CannotFold`` if the state cannot be rebuilt, or None if the aggregate was evicted from
     the state cache during the read.
     """
+    was_missing = False
     while True:
         base = view.version
         try:
             filters = _tuple_new(ReadFilters, (base + 1, *_NO_MORE_FILTERS))
             page = await reader.page(_tuple_new(Read, (view.key, filters)))
         except AggregateMissingError:
-            return await _classify_missing(reader, view, verify_missing=verify_missing)
+            missing = await _classify_missing(reader, view, verify_missing=verify_missing)
+            if missing is not None:
+                return missing
+            if was_missing or base:
+                raise ReadFailedError(
+                    f"Aggregate {view.key} exists, but the read returned 'not found'. The read "
+                    "will be retried."
+                ) from None
+            was_missing = True
+            continue  # another writer has just created it
         except TrimmedError as trim_error:
             restart = await _restart_after_trim(reader, view, trim_error)
             if isinstance(restart, CannotFold):
@@ -317,12 +327,11 @@ async def _restart_after_trim(
 
 async def _classify_missing(
     reader: CatchUpReader[S], view: View[S], *, verify_missing: bool
-) -> View[S] | CannotFold:
+) -> View[S] | CannotFold | None:
     """Find out why a read of an aggregate returned "not found".
 
     Return ``view`` unchanged if the aggregate is new, or ``CannotFold`` if it was deleted or lost.
-    Raise ``ReadFailedError`` if it does exist, so that the read is retried. See rule S12 in
-    docs/development/rules.
+    Return ``None`` if it does exist. See rule S12 in docs/development/rules.
     """
     if view.version == 0 and not verify_missing:
         return view
@@ -337,9 +346,7 @@ async def _classify_missing(
         )
     if details.is_deleted:
         return CannotFold(FaultKind.CLOSED, f"Aggregate {view.key} is deleted.")
-    raise ReadFailedError(
-        f"Aggregate {view.key} exists, but the read returned 'not found'. The read will be retried."
-    )
+    return None
 
 
 def is_different_command(stored_fingerprint: bytes | None, fingerprint: bytes) -> bool:
