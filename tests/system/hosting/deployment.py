@@ -15,7 +15,7 @@ import psutil
 import psycopg
 from sqlalchemy import URL, make_url
 
-from tests.system.deployment.servers import Machine, Pgbouncer, Postgres, Process, wait_for
+from tests.system.deployment.servers import Machine, Pgbouncer, Postgres, Process
 from tests.system.hosting.bank import Bank
 from tests.system.hosting.rows import Row
 
@@ -70,8 +70,6 @@ class Deployment:
         self._environment["PYTHONPATH"] = os.pathsep.join(filter(None, paths))
         if row.framework == "django":
             self._environment["DJANGO_SETTINGS_MODULE"] = f"{APPS}.django_shop.settings"
-        if row.is_sqlite and not (row.is_worker_embedded and row.processes == 1):
-            self._start_log_server()  # only one process can open a log's SQLite file
         self._migrate()
 
     def _create_sqlite(self) -> URL:
@@ -101,12 +99,6 @@ class Deployment:
         monitor = psycopg.connect(monitor_url, autocommit=True, prepare_threshold=None)
         self._monitor = self.machine.stack.enter_context(monitor)
         return make_url(url).set(drivername=f"postgresql+{self.row.driver}")
-
-    def _start_log_server(self) -> None:
-        options = ["--engine", "sqlite:///log.sqlite", "--listen", "127.0.0.1:0"]
-        server = self._start("log", ["landed", "log", "serve", *options])
-        port = wait_for("the log server", server.listening_port)
-        self._environment["SHOP_LOG_URL"] = f"celeriant://127.0.0.1:{port}"
 
     def _migrate(self) -> None:
         """Create Landed's tables where the guides say so. Elsewhere, the first requests race to."""

@@ -22,7 +22,7 @@ CONSEQUENCES = {
     "process": [],
 }
 BUSY_SHARE_MAX = 0.03
-STARTUP_JOB = ("job", 0)
+STARTUP_WORK = [("job", 0), ("card", 0)]
 LOGGED_PROBLEMS = re.compile(
     r"Traceback \(most recent call last\)|too many connections|WORKER TIMEOUT|NO MERCY|SIGKILL"
 )
@@ -30,7 +30,7 @@ LOGGED_PROBLEMS = re.compile(
 
 def list_expected(deployment: Deployment, exchanges: list[Exchange]) -> Counter[tuple[str, int]]:
     """List what must happen exactly once, because its request was acknowledged."""
-    expected = {STARTUP_JOB} if deployment.row.server.enqueues_at_startup else set()
+    expected = set(STARTUP_WORK) if deployment.row.server.enqueues_at_startup else set()
     for exchange in exchanges:
         if exchange.is_acknowledged:
             expected.update((kind, exchange.number) for kind in CONSEQUENCES[exchange.route])
@@ -89,6 +89,18 @@ def check_responses(exchanges: list[Exchange]) -> list[str]:
         if route in ("run", "once", "pay", "card") and len(distinct) > 1:
             failures.append(f"a duplicate of {route} got another response")
     return failures
+
+
+def check_versions(top_ups: list[dict]) -> list[str]:
+    """Require that the commands of all processes gave each card the versions 1, 2, 3 and so on."""
+    versions = defaultdict(list)
+    for top_up in top_ups:
+        versions[top_up["card"]].append(top_up["version"])
+    return [
+        f"{card} skipped or repeated a version"
+        for card, numbers in versions.items()
+        if sorted(numbers) != list(range(1, len(numbers) + 1))
+    ]
 
 
 def check_logs(deployment: Deployment) -> list[str]:

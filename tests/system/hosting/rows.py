@@ -14,7 +14,7 @@ class Server:
     """Its command line, with the fields ``app``, ``socket`` and ``processes``."""
     interface: Literal["wsgi", "asgi"] = "wsgi"
     enqueues_at_startup: bool = False
-    """Whether the application enqueues a job while it loads, before the server forks."""
+    """Whether the application enqueues a job and executes a command before the server forks."""
     recycle_signal: signal.Signals = signal.SIGTERM
     is_recycled_by_master: bool = False
     """Whether the master gets ``recycle_signal``. Otherwise each of its processes does."""
@@ -103,14 +103,17 @@ ROWS = [
     Row("django", UWSGI, "psycopg", processes=4),
     Row("django", UVICORN, "psycopg"),
     Row("django", PRELOAD, "sqlite-wal"),
+    Row("django", UWSGI, "sqlite-wal"),
     Row("flask", PRELOAD, "psycopg2", has_pooler=True),
     Row("flask", GEVENT, "psycopg"),
     Row("flask", UWSGI, "psycopg2", processes=4),
     Row("flask", GRANIAN_WSGI, "psycopg"),
     Row("flask", THREADS, "sqlite"),
+    Row("flask", UWSGI, "sqlite-wal"),
     Row("fastapi", UVICORN, "asyncpg", has_pooler=True, is_worker_embedded=True),
     Row("fastapi", GRANIAN_ASGI, "asyncpg", is_worker_embedded=True),
     Row("fastapi", MANGUM, "psycopg", has_pooler=True),
+    Row("fastapi", UVICORN, "sqlite-wal"),
     Row("fastapi", GUNICORN_UVICORN, "sqlite-wal", processes=1, is_worker_embedded=True),
 ]
 

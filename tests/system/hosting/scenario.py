@@ -71,6 +71,7 @@ def run_row(row: Row, *, only_count: bool) -> Report:
         report.dropped = sum(exchange.status is None for exchange in traffic.exchanges)
         report.failures += oracle.check_responses(traffic.exchanges)
         report.failures += oracle.check_consequences(deployment, traffic.exchanges)
+        report.failures += oracle.check_versions(traffic.list_top_ups())
         report.failures += oracle.check_logs(deployment)
         report.failures += oracle.check_journal_mode(deployment)
     return report
@@ -82,6 +83,7 @@ def start_under_burst(deployment: Deployment, traffic: Traffic, report: Report) 
         traffic.send_first_requests()
         traffic.send_burst(BURST_ROUNDS)
         reach_processes(traffic, deployment.row.processes)
+        write_from_every_process(deployment, traffic)
         wait_for_background_work(deployment, traffic)
 
 
@@ -100,6 +102,7 @@ def recycle_under_load(deployment: Deployment, traffic: Traffic) -> None:
         traffic.send_burst(1)
     traffic.phase = "running"
     reach_processes(traffic, 2 * len(old))
+    write_from_every_process(deployment, traffic)
     traffic.send_burst(2)
 
 
@@ -109,6 +112,18 @@ def reach_processes(traffic: Traffic, count: int) -> None:
     for _ in repeat_while(lambda: len(list_processes()) < count, "A process had not responded"):
         traffic.ask_for_process_ids()
     assert len(list_processes()) == count, "The server replaced a process without being told to."
+
+
+def write_from_every_process(deployment: Deployment, traffic: Traffic) -> None:
+    """Send commands until every process that has responded has also committed an event."""
+
+    def list_others() -> set[int]:
+        writers = {top_up["writer"] for top_up in traffic.list_top_ups()}
+        return traffic.list_responding_processes() - writers
+
+    if deployment.row.has_aggregates:
+        for _ in repeat_while(list_others, "A process had not written to the log"):
+            traffic.send_top_ups()
 
 
 def repeat_while(condition: Callable[[], object], failure: str) -> Iterator[None]:

@@ -84,6 +84,14 @@ class Traffic:
         responses = [e for e in self.exchanges if e.route == "process" and e.is_acknowledged]
         return {json.loads(exchange.body)["process"] for exchange in responses}
 
+    def send_top_ups(self) -> None:
+        self._send_all(("card", next(self._numbers)) for _ in range(CLIENTS))
+
+    def list_top_ups(self) -> list[dict]:
+        """Return the response to each acknowledged command, without those to its duplicates."""
+        responses = [e for e in self.exchanges if e.route == "card" and e.is_acknowledged]
+        return list({e.number: json.loads(e.body) for e in responses}.values())
+
     def list_incidents(self) -> list[str]:
         response = self._http.get(f"{self._dashboard}/api/incidents").raise_for_status()
         return [incident["summary"] for incident in response.json()["incidents"]]

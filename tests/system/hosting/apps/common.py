@@ -6,12 +6,11 @@ Every shop adds a row to its table ``marks`` for each thing that happens, and ha
 import os
 import time
 
-from landed import Api
-from landed.aggregates import Event, Value
+from landed import Api, Key
+from landed.aggregates import Aggregate, Event, Loaded, Store, Value
 from landed.providers import GitHub
 
 DATABASE_URL = os.environ["SHOP_DATABASE_URL"]
-LOG_URL = os.environ.get("SHOP_LOG_URL")
 HAS_CARDS = "SHOP_HAS_CARDS" in os.environ
 HAS_WORKER = "SHOP_HAS_WORKER" in os.environ
 IS_BEHIND_POOLER = "SHOP_IS_BEHIND_POOLER" in os.environ
@@ -25,18 +24,30 @@ GITHUB = GitHub(secret=os.environ["SHOP_WEBHOOK_SECRET"])
 
 class Card(Value):
     cents: int = 0
+    last_writer: int = 0
 
 
 class Added(Event, name="added"):
     cents: int
+    writer: int
+    """The id of the process that wrote the event."""
 
 
 def evolve(card: Card, event: Added) -> Card:
-    return Card(card.cents + event.cents)
+    return Card(card.cents + event.cents, event.writer)
 
 
 def add(card: Card, cents: int) -> list[Added]:
-    return [Added(cents)]
+    return [Added(cents, os.getpid())]
+
+
+def describe_card(card: Loaded[Card]) -> dict:
+    return {"card": card.id, "version": card.version, "writer": card.state.last_writer}
+
+
+def write_at_startup(store: Store, cards: Aggregate) -> None:
+    """Execute a command, and leave the log open for the server's fork."""
+    store.execute_sync(cards["startup"], add, STARTUP_NUMBER, key=Key.shared("startup"))
 
 
 def choose_card(number: int) -> str:

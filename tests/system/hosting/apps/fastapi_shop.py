@@ -129,7 +129,7 @@ async def pay(number: int, db: Db, response: Response):
 
 
 if common.HAS_CARDS:
-    store = Store(landed, common.LOG_URL)
+    store = Store(landed)
     cards = store.aggregate("card", common.Card(), common.evolve)
 
     @store.on(cards, common.Added)
@@ -139,7 +139,7 @@ if common.HAS_CARDS:
     @app.post("/card/{number}")
     async def top_up(number: int, key: Key = landed.idempotency_key()):
         loaded = await store.execute(cards[common.choose_card(number)], common.add, number, key=key)
-        return {"version": loaded.version}
+        return common.describe_card(loaded)
 
 
 install(landed, app, auth=lambda request: Operator("ann"), worker=common.HAS_WORKER)

@@ -97,7 +97,7 @@ def pay(number):
 
 
 if common.HAS_CARDS:
-    store = Store(landed, common.LOG_URL)
+    store = Store(landed)
     cards = store.aggregate("card", common.Card(), common.evolve)
 
     @store.on(cards, common.Added, atomic=True)
@@ -108,7 +108,7 @@ if common.HAS_CARDS:
     def top_up(number):
         card = cards[common.choose_card(number)]
         loaded = store.execute_sync(card, common.add, number, key=landed.idempotency_key())
-        return {"version": loaded.version}
+        return common.describe_card(loaded)
 
 
 init_app(landed, app, auth=lambda: Operator("ann"))
@@ -117,4 +117,5 @@ if common.ENQUEUES_AT_STARTUP:
     with app.app_context():
         pack.later(db.session, common.STARTUP_NUMBER)
         db.session.commit()
+        common.write_at_startup(store, cards)
         db.engine.dispose()  # as SQLAlchemy advises before a fork

@@ -28,7 +28,7 @@ def charged(result):
 
 
 if common.HAS_CARDS:
-    store = Store(landed, common.LOG_URL)
+    store = Store(landed)
     cards = store.aggregate("card", common.Card(), common.evolve)
 
     @store.on(cards, common.Added, atomic=True)

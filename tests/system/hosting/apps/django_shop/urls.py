@@ -40,7 +40,7 @@ def top_up(request, number):
     card = effects.cards[common.choose_card(number)]
     key = landed.idempotency_key(request)
     loaded = effects.store.execute_sync(card, common.add, number, key=key)
-    return JsonResponse({"version": loaded.version})
+    return JsonResponse(common.describe_card(loaded))
 
 
 urlpatterns = [
