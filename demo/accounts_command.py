@@ -3,13 +3,17 @@
 from __future__ import annotations
 
 import asyncio
+import ipaddress
+import logging
 import os
+import socket
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Final
 
 import typer
 
-from landed._internal.addresses import ListenAddress, parse_address
+from demo.http import listen_on
+from landed import ConfigurationError
 
 if TYPE_CHECKING:
     from uuid import UUID
@@ -31,7 +35,7 @@ def accounts(
     log: Annotated[
         str,
         typer.Option(
-            "--log", metavar="URL", help="celeriant://host:port, sqlite:///path or postgresql://…"
+            "--log", metavar="URL", help="sqlite:///path, postgresql://… or celeriant://host:port"
         ),
     ],
     client_id: Annotated[
@@ -112,11 +116,16 @@ def accounts(
 ) -> None:
     """Serve accounts over HTTP, as one of any number of equal replicas, until SIGTERM or Ctrl-C.
 
-    Example: python -m demo accounts --log celeriant://127.0.0.1:10000
+    Example: python -m demo accounts --log sqlite:///accounts.sqlite
     --client-id 5b0c64f7-6a0b-4b1f-9d55-5f3f5d1f4f0e
     """
-    address = parse_address(listen, "--listen")
-    _require_caller_identity(address, caller_header, trust_network=trust_network)
+    host, port = _parse_address(listen)
+    if caller_header is None and not trust_network and not _is_loopback(host):
+        # Callers without identities would share their keys.
+        raise ConfigurationError(
+            f"{listen} is reachable from other machines. Pass --caller-header with the "
+            "header that your authenticating proxy sets, or pass --trust-network."
+        )
     shared = _shared_database(projection)
     from demo.accounts.settings import Settings
     from landed.log import RetryPolicy, ServiceIdentity
@@ -129,20 +138,20 @@ def accounts(
             window_margin_s=margin,
             attempt_timeout_s=attempt_timeout,
         ),
-        replica=_header_text(replica or f"accounts-{address.port or os.getpid()}", "--replica"),
+        replica=_header_text(replica or f"accounts-{port or os.getpid()}", "--replica"),
         names={} if names is None else _read_names(names),
         caller_header=caller_header and _header_text(caller_header, "--caller-header"),
         is_key_required=require_idempotency_key,
         projection=shared,
         overwrite_config=accept_config,
     )
-    asyncio.run(_serve(log, settings, address, is_verbose=verbose))
+    logging.basicConfig(format="%(asctime)s %(message)s", level="INFO" if verbose else "WARNING")
+    with listen_on(host, port) as listening:
+        asyncio.run(_serve(log, settings, listening))
 
 
 def _shared_database(projection: str) -> str | None:
     """Return the URL of the shared database, or ``None`` for in-memory projections."""
-    from landed import ConfigurationError
-
     if projection == "memory":
         return None
     if not projection.startswith("postgresql://"):
@@ -153,50 +162,41 @@ def _shared_database(projection: str) -> str | None:
     return projection
 
 
-async def _serve(log: str, settings: Settings, address: ListenAddress, *, is_verbose: bool) -> None:
+async def _serve(log: str, settings: Settings, listening: socket.socket) -> None:
+    import uvicorn
+
     from demo.accounts import AccountService
-    from landed._internal.clock import SystemClock
-    from landed._internal.errors import ListenFailedError
-    from landed._internal.event_lines import LogFormat, log_to
-    from landed._internal.http_server import serve
-    from landed._internal.sockets import bind
+    from demo.serving import Server, require_direct_host
 
+    service = AccountService(log, settings)
+    is_open = _is_loopback(listening.getsockname()[0]) and settings.caller_header is None
+    config = uvicorn.Config(
+        require_direct_host(service.app) if is_open else service.app,
+        lifespan="off",  # so that an error at startup reaches the command
+        http="h11",  # httptools does not limit the size of headers
+        log_config=None,
+        timeout_graceful_shutdown=service.stopping_s,
+    )
+    async with service.running():
+        await Server(config, "accounts", on_stop=service.end_streams).serve([listening])
+
+
+def _parse_address(text: str) -> tuple[str, int]:
+    host, _, port = text.rpartition(":")
+    if not (host and port.isdecimal() and int(port) <= 65_535):
+        raise ConfigurationError(f"--listen takes HOST:PORT, such as 127.0.0.1:8080, not {text!r}.")
+    return host.strip("[]"), int(port)
+
+
+def _is_loopback(host: str) -> bool:
     try:
-        listening = bind(address.host, address.port)
-    except OSError as e:
-        raise ListenFailedError(address.host, address.port, e.strerror or str(e)) from None
-    with listening:
-        on_event = log_to(LogFormat.TEXT, SystemClock(), is_verbose=is_verbose)
-        service = AccountService(log, settings, on_event=on_event)
-        bound = ListenAddress(address.host, listening.getsockname()[1])
-        await serve(
-            service.app,
-            listening,
-            on_ready=lambda: typer.echo(f"accounts: listening on http://{bound}"),
-            on_stop=service.end_streams,
-            running=service.running(),
-            grace_s=service.stopping_s,
-            is_open=address.is_local and settings.caller_header is None,
-        )
-
-
-def _require_caller_identity(
-    address: ListenAddress, caller_header: str | None, *, trust_network: bool
-) -> None:
-    """Reject a public address without caller identities, since callers would share keys."""
-    from landed import ConfigurationError
-
-    if caller_header is None and not trust_network and not address.is_local:
-        raise ConfigurationError(
-            f"{address} is reachable from other machines. Pass --caller-header with the "
-            "header that your authenticating proxy sets, or pass --trust-network."
-        )
+        return ipaddress.ip_address(host).is_loopback
+    except ValueError:
+        return host == "localhost"
 
 
 def _header_text(text: str, flag: str) -> str:
     """Validate a value that is sent in a header."""
-    from landed import ConfigurationError
-
     if not (text.isascii() and text.isprintable() and text.strip() == text):
         raise ConfigurationError(f"{flag} must be plain printable text: {text!r}")
     return text
@@ -204,7 +204,6 @@ def _header_text(text: str, flag: str) -> str:
 
 def _read_names(path: Path) -> dict[UUID, str]:
     from demo.accounts.settings import parse_names
-    from landed import ConfigurationError
 
     try:
         return parse_names(path.read_bytes())

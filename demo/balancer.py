@@ -13,19 +13,22 @@ breaks, and the demo should show only deliberate retries.
 from __future__ import annotations
 
 import asyncio
+import logging
 import socket
 from collections.abc import Awaitable, Callable, Sequence
 from typing import Final, NamedTuple
 
 from demo.http import (
+    MISDIRECTED,
     BadRequestError,
     RequestHead,
+    is_direct_host,
     parse_head,
     problem_response,
     without_hop_headers,
 )
-from landed._internal.instrumentation import EventCallback, ignore_event
-from landed._internal.sockets import ACCEPTED_AT_ONCE, MISDIRECTED, is_direct_host, raise_backlog
+
+logger: Final = logging.getLogger(__name__)
 
 HEAD_BYTES_MAX: Final = 32 * 1024
 """The limit for the request line and headers.
@@ -81,12 +84,10 @@ class Balancer:
         *,
         control: Control,
         elsewhere: Elsewhere = _nowhere,
-        on_event: EventCallback = ignore_event,
     ) -> None:
         self._backends = backends
         self._control = control
         self._elsewhere = elsewhere
-        self._on_event = on_event
         self._turn = 0
         self._server: asyncio.Server | None = None
         self._sessions: set[asyncio.Task[None]] = set()
@@ -94,9 +95,8 @@ class Balancer:
     async def start(self, listening: socket.socket) -> None:
         """Accept connections on a bound socket, which is closed with the balancer."""
         self._server = await asyncio.start_server(
-            self._accept, sock=listening, limit=HEAD_BYTES_MAX, backlog=ACCEPTED_AT_ONCE
+            self._accept, sock=listening, limit=HEAD_BYTES_MAX, backlog=CONNECTIONS_MAX
         )
-        raise_backlog(self._server.sockets)
 
     async def close(self) -> None:
         """Stop listening and close all connections."""
@@ -179,7 +179,7 @@ class Balancer:
                 async with asyncio.timeout(CONNECT_TIMEOUT_S):
                     return backend, await asyncio.open_connection(backend.host, backend.port)
             except OSError as e:
-                self._on_event("balancer.unreachable", {"replica": backend.name, "error": str(e)})
+                logger.info("%s is unreachable: %s", backend.name, e)
         return None
 
     async def _forward(
@@ -198,13 +198,13 @@ class Balancer:
                     writer.write(chunk)
                     await writer.drain()
         except (ConnectionError, TimeoutError) as e:
-            self._on_event("balancer.broken", {"replica": replica.name, "error": str(e)})
+            logger.info("the connection to %s broke: %s", replica.name, e)
             if sent:
                 # Part of the response was sent, so only a broken connection can signal the failure.
                 writer.transport.abort()
                 return
         if is_lost and sent:
-            self._on_event("balancer.lost_answer", {"replica": replica.name, "bytes": sent})
+            logger.info("dropped a response of %s", replica.name)
             writer.transport.abort()
         elif not sent:
             silent = problem_response(

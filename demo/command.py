@@ -3,16 +3,16 @@
 from __future__ import annotations
 
 import asyncio
+import logging
 import signal
-from collections.abc import Mapping
 from importlib.util import find_spec
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated
+from typing import Annotated
 
 import typer
 
-if TYPE_CHECKING:
-    from landed._internal.instrumentation import EventCallback
+from demo.run import HOST, prepare, run_demo
+from landed import ConfigurationError
 
 FOLDER = Path(".landed-demo")
 
@@ -33,31 +33,26 @@ def demo(
 ) -> None:
     """Serve an interactive demo of lost responses and safe retries.
 
-    It runs a service with and without Landed, a shop, banks that drop responses, and an event log
-    with two replicas.
+    It runs a service with and without Landed, a shop, banks that drop responses, and two replicas
+    that share an event log.
 
     Data is stored in ./.landed-demo between runs. Stop the demo with Ctrl-C or SIGTERM.
 
     Example: python -m demo --port 8300
     """
     _check_extras()
-    from demo.run import prepare
-
+    logging.basicConfig(format="demo: %(message)s", level="INFO" if verbose else "WARNING")
     prepare(FOLDER)
-    asyncio.run(_demo(port, is_verbose=verbose))
+    asyncio.run(_demo(port))
 
 
 def _check_extras() -> None:
     """Fail early if FastAPI is missing. Otherwise each child process would fail separately."""
     if find_spec("fastapi") is None:
-        raise ModuleNotFoundError(name="fastapi")
+        raise ConfigurationError("FastAPI is not installed. Run `make demo`, which installs it.")
 
 
-async def _demo(port: int, *, is_verbose: bool) -> None:
-    from demo.run import HOST, run_demo
-    from landed._internal.clock import SystemClock
-    from landed._internal.event_lines import LogFormat, log_to
-
+async def _demo(port: int) -> None:
     loop = asyncio.get_running_loop()
     ending: asyncio.Future[None] = loop.create_future()
 
@@ -72,25 +67,4 @@ async def _demo(port: int, *, is_verbose: bool) -> None:
         port,
         ending=ending,
         on_ready=lambda bound: typer.echo(f"demo ready at http://{HOST}:{bound}"),
-        on_event=_report_restart_failures(
-            log_to(LogFormat.TEXT if is_verbose else LogFormat.NONE, SystemClock())
-        ),
     )
-
-
-def _report_restart_failures(on_event: EventCallback) -> EventCallback:
-    """Wrap a callback so that each distinct restart failure is printed once, even without logging."""
-    reported: set[tuple[object, object]] = set()
-
-    def report(name: str, fields: Mapping[str, object]) -> None:
-        on_event(name, fields)
-        what = (fields.get("name"), fields.get("error"))
-        if name == "child.failed" and what not in reported:
-            reported.add(what)
-            typer.echo(
-                f"demo: {what[0]} failed to restart and will be retried: {what[1]} "
-                f"(its output is in {FOLDER / f'{what[0]}.log'})",
-                err=True,
-            )
-
-    return report

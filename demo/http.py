@@ -3,10 +3,18 @@
 from __future__ import annotations
 
 import asyncio
+import ipaddress
 import json
+import socket
 from http import HTTPStatus
 from typing import Final, NamedTuple
 
+from landed import ConfigurationError
+
+MISDIRECTED: Final = (
+    "This server has no authentication, so it only accepts requests to its IP address or localhost."
+)
+"""Response body for requests that fail ``is_direct_host``."""
 _HOP_HEADERS: Final = frozenset(
     {"connection", "keep-alive", "proxy-connection", "upgrade", "expect"}
 )
@@ -35,6 +43,36 @@ class RequestHead(NamedTuple):
     def expects_continue(self) -> bool:
         """Whether the client waits for ``100 Continue`` before it sends the body."""
         return self.headers.get("expect", "").lower() == "100-continue"
+
+
+def listen_on(host: str, port: int) -> socket.socket:
+    """Return a listening socket. Port 0 selects a free port.
+
+    Raises:
+        ConfigurationError: The address is in use or not local.
+    """
+    family = socket.AF_INET6 if ":" in host else socket.AF_INET
+    try:
+        return socket.create_server((host, port), family=family)
+    except OSError as e:
+        raise ConfigurationError(f"cannot listen on port {port}: {e.strerror}") from None
+
+
+def is_direct_host(host: str) -> bool:
+    """Return whether a ``Host`` header is an IP address, ``localhost`` or empty.
+
+    Servers without authentication reject other names to prevent DNS rebinding attacks. Browsers
+    never send an empty header.
+    """
+    before_colon, _, port = host.rpartition(":")
+    name = before_colon if port.isdecimal() else host
+    if name.lower() in ("", "localhost"):
+        return True
+    try:
+        ipaddress.ip_address(name.removeprefix("[").removesuffix("]"))
+    except ValueError:
+        return False
+    return True
 
 
 def parse_head(data: bytes, *, body_max: int) -> RequestHead:

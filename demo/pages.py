@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
+import mimetypes
 from importlib import resources
 from typing import Final
 
 from demo.http import RequestHead, build_response, problem_response
-from landed._internal.static_files import PAGE_HEADERS, shared_files, static_file
 
 PAGES: Final = {
     "/": "accounts.html",
@@ -15,6 +15,16 @@ PAGES: Final = {
     "/fleet": "fleet.html",
 }
 _STATIC: Final = "/static/"
+_FILES: Final = {
+    file.name: file
+    for folder in (resources.files("landed") / "dashboard", resources.files("demo"))
+    for file in (folder / "static").iterdir()
+}
+"""The demo's files, and those of the dashboard, whose styles and components the pages use."""
+_HEADERS: Final = [
+    "content-security-policy: default-src 'self'; base-uri 'none'; frame-ancestors 'none'",
+    "cache-control: no-store",
+]
 
 
 async def page(head: RequestHead, _body: bytes) -> bytes | None:
@@ -22,10 +32,9 @@ async def page(head: RequestHead, _body: bytes) -> bytes | None:
     path = head.target.partition("?")[0]
     if head.method not in ("GET", "HEAD") or (path not in PAGES and not path.startswith(_STATIC)):
         return None
-    own = resources.files("demo") / "static"
-    found = static_file(PAGES.get(path) or path.removeprefix(_STATIC), own, shared_files())
-    if found is None:
+    file = _FILES.get(PAGES.get(path) or path.removeprefix(_STATIC))
+    if file is None:
         return problem_response(404, title="The page does not exist.")
-    headers = [f"{name}: {value}" for name, value in PAGE_HEADERS.items()]
-    data = b"" if head.method == "HEAD" else found.data
-    return build_response(200, data, kind=found.kind, headers=headers)
+    kind, _ = mimetypes.guess_type(file.name)
+    data = b"" if head.method == "HEAD" else file.read_bytes()
+    return build_response(200, data, kind=f"{kind}; charset=utf-8", headers=_HEADERS)

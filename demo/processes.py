@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import ctypes
+import logging
 import os
 import signal
 import sys
@@ -12,7 +13,7 @@ from enum import Enum
 from pathlib import Path
 from typing import Final
 
-from landed._internal.instrumentation import EventCallback, ignore_event
+logger: Final = logging.getLogger(__name__)
 
 READY_TIMEOUT_S: Final = 60.0
 """Allows for a cold start on a slow machine, including imports."""
@@ -64,7 +65,6 @@ class Child:
         *,
         ready: str,
         folder: Path,
-        on_event: EventCallback = ignore_event,
         environment: Mapping[str, str] | None = None,
     ) -> None:
         self.name = name
@@ -76,7 +76,7 @@ class Child:
         # The demo is not installed, so children must find it from any working directory.
         self._environment = {"PYTHONPATH": str(Path(__file__).parents[1]), **(environment or {})}
         self._error_file = folder / f"{name}.log"
-        self._on_event = on_event
+        self._last_failure = ""
         self._process: asyncio.subprocess.Process | None = None
         self._housekeeper: asyncio.Task[None] | None = None
 
@@ -152,7 +152,7 @@ class Child:
             await process.wait()
             raise
         self.state = State.RUNNING
-        self._on_event("child.ready", {"name": self.name, "pid": process.pid, "port": self.port})
+        logger.info("%s is ready on port %d, as process %d", self.name, self.port, process.pid)
 
     async def _read_port(self, process: asyncio.subprocess.Process) -> int:
         assert process.stdout is not None
@@ -175,7 +175,7 @@ class Child:
                 pass  # drain the output, so that the child never blocks on it
             code = await self._process.wait()
             self.state = State.DOWN
-            self._on_event("child.ended", {"name": self.name, "code": code})
+            logger.info("%s exited with code %d", self.name, code)
             while not await self._is_restarted():
                 pass  # each attempt pauses first
 
@@ -190,15 +190,13 @@ class Child:
             await self._launch()
         except FAILURES as e:
             self.state = State.DOWN
-            slow = f"it was not ready within {READY_TIMEOUT_S:g} s"
-            self._on_event("child.failed", {"name": self.name, "error": str(e) or slow})
+            reason = str(e) or f"it was not ready within {READY_TIMEOUT_S:g} s"
+            if reason != self._last_failure:
+                self._last_failure = reason
+                message = "%s failed to restart and will be retried: %s (its output is in %s)"
+                logger.warning(message, self.name, reason, self._error_file)
             return False
         return True
-
-
-def landed(*arguments: str) -> list[str]:
-    """Return the command line for a ``landed`` subcommand in this environment."""
-    return [sys.executable, "-m", "landed", *arguments]
 
 
 def _die_with_parent() -> None:

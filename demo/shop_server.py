@@ -1,26 +1,15 @@
-"""``python -m demo.shop_server PORT`` serves the demo application on loopback."""
+"""``python -m demo.shop_server PORT`` serves the demo application on loopback, until SIGTERM."""
 
-import asyncio
 import sys
-from typing import Final
 
+import uvicorn
+
+from demo.http import listen_on
+from demo.serving import Server, require_direct_host
 from demo.shop import HOST, app
-from landed._internal.http_server import serve
-from landed._internal.sockets import bind
-
-READY: Final = "demo shop: listening on"
-
-
-def main() -> None:
-    """Serve until SIGTERM."""
-    listening = bind(HOST, int(sys.argv[1]))
-    port = listening.getsockname()[1]
-
-    def ready() -> None:
-        print(f"{READY} http://{HOST}:{port}", flush=True)  # noqa: T201
-
-    asyncio.run(serve(app, listening, on_ready=ready, grace_s=4, is_open=True))
-
 
 if __name__ == "__main__":
-    main()
+    config = uvicorn.Config(
+        require_direct_host(app), lifespan="on", log_config=None, timeout_graceful_shutdown=4
+    )
+    Server(config, "demo shop").run([listen_on(HOST, int(sys.argv[1]))])

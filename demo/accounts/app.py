@@ -13,18 +13,14 @@ from fastapi.responses import StreamingResponse
 
 from demo.accounts import reading
 from demo.accounts.changes import Changes
-from demo.accounts.commands import Commands, OpenLog
+from demo.accounts.commands import Commands, OpenLog, log_event
 from demo.accounts.history import history_of
 from demo.accounts.problems import ProblemError, problem_error, problem_of
 from demo.accounts.settings import Settings
 from demo.banking.decide import AccountResponse, command_of, response_of
 from demo.banking.domain import BankOrder, account_key
 from landed import LandedError
-from landed._internal.clock import Clock
-from landed._internal.instrumentation import EventCallback, ignore_event
-from landed.log import Done
-from landed.log.commands.models import Fault, StateAt, Unavailable
-from landed.log.errors import AggregateMissingError
+from landed.log import AggregateMissingError, CommandFailed, Done
 
 if TYPE_CHECKING:
     from landed.log import PostgresProjection
@@ -47,24 +43,12 @@ class AccountService:
     Args:
         log: A URL for ``landed.log.connect``, or a function that opens a log.
         settings: The replica's configuration.
-        clock: The clock of an in-memory projection. Defaults to the system clock.
-        on_event: Receives log events and metrics.
     """
 
-    def __init__(
-        self,
-        log: str | OpenLog,
-        settings: Settings,
-        *,
-        clock: Clock | None = None,
-        on_event: EventCallback = ignore_event,
-    ) -> None:
-        self._shared = None if settings.projection is None else _shared_states(settings, on_event)
+    def __init__(self, log: str | OpenLog, settings: Settings) -> None:
+        self._shared = None if settings.projection is None else _shared_states(settings)
         self._settings = settings
-        self._on_event = on_event
-        self._commands = Commands(
-            log, settings, projection=self._shared, clock=clock, on_event=on_event
-        )
+        self._commands = Commands(log, settings, projection=self._shared)
         self._changes: Changes | None = None
         self.app = self._make_app()
 
@@ -77,9 +61,7 @@ class AccountService:
         """
         shared = nullcontext() if self._shared is None else self._shared.running()
         async with shared, self._commands.running():
-            self._changes = Changes(
-                self._commands.log, names=self._settings.names, on_event=self._on_event
-            )
+            self._changes = Changes(self._commands.log, names=self._settings.names)
             following = asyncio.create_task(self._changes.follow())
             try:
                 yield
@@ -146,13 +128,12 @@ class AccountService:
         order = await reading.transfer(request)
         return await self._commands.execute_request(command_of(order, key.event_id), body=_both)
 
-    async def _look(self, account: UUID, *, at_least: int | None = None) -> StateAt[int]:
+    async def _look(self, account: UUID, *, at_least: int | None = None) -> tuple[int, int]:
+        """Return an account's balance and version."""
         seen = await self._commands.loop.read_state(account_key(account), at_least=at_least)
-        if isinstance(seen, Unavailable | Fault):
-            failure = problem_of(seen)
-            assert failure is not None
-            raise ProblemError(failure)
-        return seen
+        if isinstance(seen, CommandFailed):
+            raise ProblemError(problem_of(seen))
+        return seen.state, seen.version
 
     async def _list(self) -> Response:
         assert self._changes is not None
@@ -166,25 +147,26 @@ class AccountService:
         wanted = reading.number(request, "minVersion", low=0, high=reading.VERSION_MAX)
         id_ = reading.account_id(account)
         # Version 0 is always satisfied, so it must not skip the catch-up.
-        seen = await self._look(id_, at_least=wanted or None)
-        if wanted is not None and seen.version < wanted:
+        balance, version = await self._look(id_, at_least=wanted or None)
+        if wanted is not None and version < wanted:
             raise problem_error(
                 "VERSION_NOT_REACHED",
-                f"the account is at version {seen.version}",
-                members={"aggregateVersion": seen.version},
+                f"the account is at version {version}",
+                members={"aggregateVersion": version},
             )
-        return _json(response_of(account_key(id_), seen.state, seen.version))
+        return _json(response_of(account_key(id_), balance, version))
 
     async def _history(self, request: Request, account: str) -> Response:
         first = reading.number(request, "fromVersion", low=0, high=reading.VERSION_MAX)
         limit = reading.number(request, "limit", low=1, high=reading.HISTORY_LIMIT_MAX)
         id_ = reading.account_id(account)
-        seen = await self._look(id_)
+        balance, version = await self._look(id_)
         try:
             history = await history_of(
                 self._commands.log,
                 id_,
-                seen,
+                balance=balance,
+                version=version,
                 from_version=first or 1,
                 limit=limit or reading.HISTORY_LIMIT,
             )
@@ -207,7 +189,7 @@ class AccountService:
 
     async def _readyz(self) -> Response:
         try:
-            # Use an ordinary request, because other log servers do not support the probe.
+            # Use an ordinary request, because Celeriant does not support Log.info.
             with suppress(AggregateMissingError):
                 await self._commands.log.details(_NO_ACCOUNT, timeout_s=READY_TIMEOUT_S)
             if self._shared is not None:
@@ -225,7 +207,7 @@ class AccountService:
         return StreamingResponse(lines, media_type="text/event-stream", headers=headers)
 
 
-def _shared_states(settings: Settings, on_event: EventCallback) -> "PostgresProjection[int]":
+def _shared_states(settings: Settings) -> "PostgresProjection[int]":
     """Create the projection that all replicas share."""
     from landed.log import PostgresProjection  # optional: an extra
 
@@ -237,7 +219,7 @@ def _shared_states(settings: Settings, on_event: EventCallback) -> "PostgresProj
         state_type=int,
         config=settings.shared,
         overwrite_config=settings.overwrite_config,
-        on_event=on_event,
+        on_event=log_event,
     )
 
 

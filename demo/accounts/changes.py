@@ -7,6 +7,7 @@ an account's last change.
 from __future__ import annotations
 
 import asyncio
+import logging
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
 from typing import Final, NamedTuple
@@ -14,13 +15,12 @@ from uuid import UUID
 
 from demo.banking.domain import is_account
 from landed import LandedError
-from landed._internal.instrumentation import EventCallback, ignore_event
-from landed.log.client.base import Log
-from landed.log.errors import NoFeedError
-from landed.log.model import FeedEntry, FeedKind, FeedPage, FeedRead
+from landed.log import FeedKind, FeedRead, Log, NoFeedError
+
+logger: Final = logging.getLogger(__name__)
 
 WAIT_S: Final = 2.0
-"""The long-poll timeout. It is short, because a stopping log server waits for the request."""
+"""The long-poll timeout."""
 TIMEOUT_S: Final = WAIT_S + 5.0
 """The timeout of a whole feed request, including the long poll."""
 GATHERED_S: Final = 0.05
@@ -28,7 +28,7 @@ GATHERED_S: Final = 0.05
 PAUSE_S: Final = 0.5
 """The pause after a failure."""
 NO_FEED_PAUSE_S: Final = 30.0
-"""The pause if the log server has no feed."""
+"""The pause if the log has no feed, as on Celeriant."""
 LISTENERS_MAX: Final = 256
 """The limit of live streams per replica."""
 WAITING_ACCOUNTS_MAX: Final = 4096
@@ -98,12 +98,9 @@ class Changes:
         names: The names of accounts that are listed even before they have events.
     """
 
-    def __init__(
-        self, log: Log, *, names: Mapping[UUID, str], on_event: EventCallback = ignore_event
-    ) -> None:
+    def __init__(self, log: Log, *, names: Mapping[UUID, str]) -> None:
         self._log = log
         self._names = names
-        self._on_event = on_event
         self._after = 0
         self._log_id: tuple[UUID, int] | None = None
         self._accounts: dict[UUID, None] = dict.fromkeys(names)
@@ -118,13 +115,13 @@ class Changes:
                     await self._advance(wait_s=WAIT_S)
                     await asyncio.sleep(GATHERED_S)
             except LandedError as e:
-                self._on_event("accounts.feed_failed", {"error": str(e)})
+                logger.warning("The log's feed cannot be read: %s", e)
                 await asyncio.sleep(NO_FEED_PAUSE_S if isinstance(e, NoFeedError) else PAUSE_S)
 
     async def accounts(self) -> list[tuple[UUID, str]]:
         """Return each account with its name: first those in the names file, then the rest.
 
-        If the log server has no feed, only the names file's accounts are returned.
+        If the log has no feed, only the names file's accounts are returned.
 
         Raises:
             LandedError: The feed cannot be read.
@@ -168,24 +165,21 @@ class Changes:
     async def _advance(self, *, wait_s: float) -> bool:
         """Process one page, and return whether it reached the end of the feed."""
         read = FeedRead(self._after, wait_ms=int(wait_s * 1000))
-        page: FeedPage = await self._log.feed(read, timeout_s=TIMEOUT_S)
+        page = await self._log.feed(read, timeout_s=TIMEOUT_S)
         if self._after < read.after:
             return False  # the page belongs to the previous log
         for entry in page.entries:
             # Two readers may hold the same page: the follower, and a request for the list.
-            if entry.position > self._after:
-                self._take(entry)
+            if entry.position > self._after and is_account(entry.key):
+                self._take(entry.key.id, entry.kind, entry.version)
         self._after = max(self._after, page.next_after)
         return page.is_at_end
 
-    def _take(self, entry: FeedEntry) -> None:
-        if not is_account(entry.key):
-            return
-        account = entry.key.id
-        if entry.kind is FeedKind.DELETED:
+    def _take(self, account: UUID, kind: FeedKind, version: int) -> None:
+        if kind is FeedKind.DELETED:
             self._accounts.pop(account, None)
         elif len(self._accounts) < ACCOUNTS_MAX:
             self._accounts.setdefault(account)
-        change = Change(account, _OPERATIONS[entry.kind], entry.version)
+        change = Change(account, _OPERATIONS[kind], version)
         for listener in self._listeners:
             listener.add(change)

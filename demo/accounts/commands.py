@@ -6,7 +6,8 @@ Each is applied at most once, however often it is retried.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator, Awaitable, Callable
+import logging
+from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from contextlib import asynccontextmanager
 from typing import TYPE_CHECKING, Any, Final
 
@@ -35,25 +36,34 @@ from demo.accounts.problems import (
     respond,
 )
 from demo.banking.domain import Accounts
-from landed._internal.idempotency_key import BadKeyError
-from landed.log import Command, Done, SafeLoop
-from landed.log.commands.models import CommandOutcome, ResponseSource
-from landed.log.factory import connect
-from landed.log.projections.memory import MemoryProjection
+from landed.log import (
+    Command,
+    CommandFailed,
+    CommandRejected,
+    Done,
+    Log,
+    ResponseSource,
+    SafeLoop,
+    connect,
+)
 
 if TYPE_CHECKING:
     from demo.accounts.settings import Settings
-    from landed._internal.clock import Clock
-    from landed._internal.instrumentation import EventCallback
-    from landed.log.client.base import Log
-    from landed.log.projections.base import Projection
+    from landed.log import PostgresProjection
 
-OpenLog = Callable[[], Awaitable["Log"]]
+logger: Final = logging.getLogger(__name__)
+
+OpenLog = Callable[[], Awaitable[Log]]
 """Opens the log when the app starts, inside its event loop."""
 
 STOPPING_S: Final = 1.0
 """The time, beyond the loop's deadline, that a command gets to finish before the log is closed."""
 _BY_STATUS: Final = {row.status: code for code, row in TABLE.items() if row.type == "about:blank"}
+
+
+def log_event(name: str, fields: Mapping[str, object]) -> None:
+    """Log one of Landed's instrumentation events."""
+    logger.info("%s %s", name, fields)
 
 
 class Commands:
@@ -63,26 +73,17 @@ class Commands:
         log: A URL for ``landed.log.connect``, or a function that opens a log.
         settings: The replica's configuration.
         projection: The store of states. Defaults to an in-memory projection.
-        clock: The clock of the in-memory projection. Defaults to the system clock.
-        on_event: Receives log events and metrics.
     """
 
     def __init__(
-        self,
-        log: str | OpenLog,
-        settings: Settings,
-        *,
-        projection: Projection[int] | None,
-        clock: Clock | None,
-        on_event: EventCallback,
+        self, log: str | OpenLog, settings: Settings, *, projection: PostgresProjection[int] | None
     ) -> None:
         self._open_log: OpenLog = (
-            (lambda: connect(log, on_event=on_event)) if isinstance(log, str) else log
+            (lambda: connect(log, on_event=log_event)) if isinstance(log, str) else log
         )
         self._settings = settings
         self._headers = ReplicaHeaders(settings.replica, settings.policy.window_s)
-        self._projection: Projection[int] = projection or MemoryProjection[int](clock=clock)
-        self._on_event = on_event
+        self._projection = projection
         self._executing: set[asyncio.Task[Any]] = set()
         self.log: Log
         """Set while the app is running, like ``loop``."""
@@ -108,7 +109,7 @@ class Commands:
             projection=self._projection,
             domain=Accounts(),
             policy=policy,
-            on_event=self._on_event,
+            on_event=log_event,
         )
         try:
             yield
@@ -133,15 +134,12 @@ class Commands:
     async def key(self, request: Request) -> RequestKey:
         """Return the request's idempotency key. A malformed key is rejected, not replaced."""
         settings = self._settings
-        try:
-            key = read_key(
-                request.headers.getlist(KEY_HEADER),
-                settings.identity,
-                scope=self.caller(request),
-                is_required=settings.is_key_required,
-            )
-        except BadKeyError as e:
-            raise problem_error("BAD_IDEMPOTENCY_KEY", str(e)) from None
+        key = read_key(
+            request.headers.getlist(KEY_HEADER),
+            settings.identity,
+            scope=self.caller(request),
+            is_required=settings.is_key_required,
+        )
         context_of(request.scope).key = key
         return key
 
@@ -159,9 +157,7 @@ class Commands:
         """
         outcome = await self._execute(command)
         if not isinstance(outcome, Done):
-            failure = problem_of(outcome)
-            assert failure is not None
-            raise ProblemError(failure)
+            raise ProblemError(problem_of(outcome))
         headers = {
             "Idempotency-Result": outcome.source.value,
             "Idempotency-Replayed": "false" if outcome.source is ResponseSource.FRESH else "true",
@@ -169,7 +165,9 @@ class Commands:
         data = msgspec.json.encode(outcome.result if body is None else body(outcome))
         return Response(data, media_type="application/json", headers=headers)
 
-    async def _execute(self, command: Command[int, Any]) -> CommandOutcome[Any, int]:
+    async def _execute(
+        self, command: Command[int, Any]
+    ) -> Done[Any] | CommandRejected[int] | CommandFailed:
         """Execute a command to completion, even if the caller disconnects."""
         task = asyncio.create_task(self.loop.execute(command))
         self._executing.add(task)

@@ -2,18 +2,19 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import MutableMapping, Sequence
 from typing import Any, Final, NamedTuple
-from uuid import uuid4
+from uuid import UUID, uuid4
 
 from starlette.datastructures import Headers, MutableHeaders
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
-from landed._internal.idempotency_key import BadKeyError, key_text, parse_key_header
+from demo.accounts.problems import problem_error
 from landed.log import ServiceIdentity
-from landed.log.ids import EventId
 
 KEY_HEADER: Final = "idempotency-key"
+_KEY: Final = re.compile(r'("?)(?P<text>[A-Za-z0-9_.:~+/=-]{1,255})\1')
 _STATE: Final = "landed_request"
 _CHANGING: Final = frozenset({"POST", "PUT", "PATCH", "DELETE"})
 
@@ -21,14 +22,10 @@ _CHANGING: Final = frozenset({"POST", "PUT", "PATCH", "DELETE"})
 class RequestKey(NamedTuple):
     """A request's idempotency key, in the forms that the caller and the log use."""
 
-    text: str
-    """The normalized key. A UUID is in lower case."""
     echo: str
     """The key as the caller sent it, or the generated key. It is echoed in the response."""
-    event_id: EventId
+    event_id: UUID
     """The id on every event of the request."""
-    is_minted: bool
-    """Whether the key was generated, because the caller sent none."""
 
 
 def read_key(
@@ -44,11 +41,24 @@ def read_key(
         is_required: Reject a request without a key, instead of generating one.
 
     Raises:
-        BadKeyError: The header is invalid, repeated, or missing although required.
+        ProblemError: The header is invalid, repeated, or missing although required.
     """
-    text = parse_key_header(lines) if lines or is_required else str(uuid4())
-    echo = lines[0].strip(" \t") if lines else text
-    return RequestKey(text, echo, identity.event_id_of(text, scope=scope), is_minted=not lines)
+    if not lines and not is_required:
+        lines = [str(uuid4())]
+    text = _parse_key(lines)
+    if text is None:
+        raise problem_error(
+            "BAD_IDEMPOTENCY_KEY",
+            "send one Idempotency-Key header with a random value, such as a UUID, of at most 255 "
+            "letters, digits and -_.:~+/=",
+        )
+    return RequestKey(lines[0], identity.event_id_of(text, scope=scope))
+
+
+def _parse_key(lines: Sequence[str]) -> str | None:
+    """Return the key without its quotes, or ``None`` unless there is exactly one valid header."""
+    match = _KEY.fullmatch(lines[0]) if len(lines) == 1 else None
+    return match["text"] if match and match["text"] != str(UUID(int=0)) else None
 
 
 class ReplicaHeaders(NamedTuple):
@@ -115,10 +125,4 @@ def add_headers(
 def _readable_key(scope: MutableMapping[str, Any]) -> str | None:
     """Return the valid key of a change that was rejected before its key was read, or ``None``."""
     lines = Headers(scope=scope).getlist(KEY_HEADER)
-    if scope["method"] not in _CHANGING or len(lines) != 1:
-        return None
-    try:
-        key_text(lines[0])
-    except BadKeyError:
-        return None
-    return lines[0].strip(" \t")
+    return lines[0] if scope["method"] in _CHANGING and _parse_key(lines) else None

@@ -9,10 +9,7 @@ from uuid import UUID
 import msgspec
 
 from demo.banking.domain import BankEventType, account_key, decode
-from landed.log.client.base import Log
-from landed.log.commands.models import StateAt
-from landed.log.errors import TrimmedError
-from landed.log.model import Batch, Read, ReadFilters
+from landed.log import Event, Log, Read, ReadFilters, TrimmedError
 
 _EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
 
@@ -43,54 +40,51 @@ class History(msgspec.Struct, rename="camel", omit_defaults=True):
 
 
 async def history_of(
-    log: Log, account: UUID, seen: StateAt[int], *, from_version: int, limit: int
+    log: Log, account: UUID, *, balance: int, version: int, from_version: int, limit: int
 ) -> History:
-    """Read up to ``limit`` versions from ``from_version``, up to the state that was read.
+    """Read up to ``limit`` versions from ``from_version``, up to the ``version`` of ``balance``.
 
     Raises:
         LandedError: The log cannot be read, or was trimmed again during the read.
     """
     first, available_from = max(1, from_version), None
-    if first > seen.version:
-        return History([], seen.version, seen.state)
+    if first > version:
+        return History([], version, balance)
     try:
-        batches = await _read(log, account, first, min(first + limit - 1, seen.version))
+        events = await _read(log, account, first, min(first + limit - 1, version))
     except TrimmedError as e:
-        first = available_from = e.first_version or seen.version
-        batches = await _read(log, account, first, min(first + limit - 1, seen.version))
+        first = available_from = e.first_version or version
+        events = await _read(log, account, first, min(first + limit - 1, version))
     last = first + limit - 1
     return History(
-        [happened for batch in batches for happened in _pending_events(batch)],
-        seen.version,
-        seen.state,
-        next_version=last + 1 if last < seen.version else None,
+        events,
+        version,
+        balance,
+        next_version=last + 1 if last < version else None,
         available_from=available_from,
     )
 
 
-async def _read(log: Log, account: UUID, first: int, last: int) -> list[Batch]:
+async def _read(log: Log, account: UUID, first: int, last: int) -> list[Happened]:
     read = Read(account_key(account), ReadFilters(from_version=first, to_version=last))
-    return [batch async for batch in log.read_all(read)]
+    return [
+        _describe_event(event, batch.version, batch.server_ms)
+        async for batch in log.read_all(read)
+        for event in batch.events
+    ]
 
 
-def _pending_events(batch: Batch) -> list[Happened]:
-    at = _rfc3339(batch.server_ms)
-    events = []
-    for event in batch.events:
-        movement = decode(event)
-        other = movement.other
-        events.append(
-            Happened(
-                batch.version,
-                movement.name,
-                movement.amount_cents,
-                at,
-                event.event_id,
-                to_account_id=other if movement.kind is BankEventType.TRANSFERRED_OUT else None,
-                from_account_id=other if movement.kind is BankEventType.TRANSFERRED_IN else None,
-            )
-        )
-    return events
+def _describe_event(event: Event, version: int, server_ms: int) -> Happened:
+    movement = decode(event)
+    return Happened(
+        version,
+        movement.name,
+        movement.amount_cents,
+        _rfc3339(server_ms),
+        event.event_id,
+        to_account_id=movement.other if movement.kind is BankEventType.TRANSFERRED_OUT else None,
+        from_account_id=movement.other if movement.kind is BankEventType.TRANSFERRED_IN else None,
+    )
 
 
 def _rfc3339(server_ms: int) -> str:

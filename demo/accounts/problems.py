@@ -12,17 +12,7 @@ from typing import Any, Final, NamedTuple
 import msgspec
 from fastapi import Response
 
-from landed.log import CommandRejected, Done, Reject
-from landed.log.commands.models import (
-    Applied,
-    CommandOutcome,
-    Conflicted,
-    Fault,
-    FaultKind,
-    KeyReused,
-    Unavailable,
-    Unresolved,
-)
+from landed.log import Applied, CommandFailed, CommandRejected, Reject
 
 MEDIA_TYPE: Final = "application/problem+json"
 RETRY_AFTER_S: Final = 1
@@ -166,29 +156,27 @@ def respond(problem: Problem, *, request_id: str) -> Response:
     )
 
 
-def problem_of(outcome: CommandOutcome[Any, Any]) -> Problem | None:
-    """Return the problem for an outcome, or ``None`` for ``Done``."""
+def problem_of(outcome: CommandRejected[Any] | CommandFailed) -> Problem:
+    """Return the problem for an outcome other than ``Done``."""
     match outcome:
-        case Done():
-            return None
         case CommandRejected(reason=reason):
             return rejection(reason)
-        case KeyReused():
+        case CommandFailed(kind="key_reused"):
             return problem("IDEMPOTENCY_KEY_REUSED", "send a new key for a new request")
-        case Conflicted():
+        case CommandFailed(kind="conflicted"):
             return problem("CONFLICT", "nothing was changed; retry with the same key")
-        case Unresolved(applied=Applied.APPLIED):
+        case CommandFailed(kind="unresolved", applied=Applied.APPLIED):
             return problem("RESULT_UNAVAILABLE", outcome.detail)
-        case Unresolved():
+        case CommandFailed(kind="unresolved"):
             return problem("OUTCOME_UNKNOWN", outcome.detail)
-        case Unavailable():
+        case CommandFailed(kind="unavailable"):
             return problem("SERVICE_UNAVAILABLE", outcome.detail)
-        case Fault(kind=FaultKind.CLOSED):
+        case CommandFailed(kind="aggregate_closed"):
             return problem(
                 "ACCOUNT_CLOSED", "the account is permanently closed", outcome=outcome.applied
             )
-        case Fault():
-            detail = f"{outcome.kind.value}: {outcome.detail}".removesuffix(": ")
+        case CommandFailed():
+            detail = f"{outcome.kind}: {outcome.detail}".removesuffix(": ")
             return problem("INTERNAL_ERROR", detail, outcome=outcome.applied)
 
 

@@ -5,13 +5,16 @@ from __future__ import annotations
 import hashlib
 from collections.abc import Mapping
 from dataclasses import dataclass, field
+from typing import Final
 from uuid import UUID
 
 import msgspec
 
 from demo.banking.domain import ACCOUNT, ORG
 from landed.log import RetryPolicy, ServiceIdentity
-from landed.log.commands.models import FINGERPRINT_VERSION
+
+FINGERPRINT_VERSION: Final = 1
+"""Raise it when the fingerprint of a request changes, so that replicas notice the difference."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -20,9 +20,7 @@ from demo.banking.domain import (
     encode,
     fingerprint_of,
 )
-from landed.log import Accept, Command, NewEvent, Reject
-from landed.log.commands.models import Decision
-from landed.log.ids import AggregateKey, EventId
+from landed.log import Accept, AggregateKey, Command, NewEvent, Reject
 
 
 class AccountResponse(msgspec.Struct, rename="camel"):
@@ -33,10 +31,11 @@ class AccountResponse(msgspec.Struct, rename="camel"):
     aggregate_version: int
 
 
+Decision = Accept | Reject
 Decide = Callable[[tuple[int, ...]], Decision]
 
 
-def command_of(order: BankOrder, event_id: EventId) -> Command[int, AccountResponse]:
+def command_of(order: BankOrder, event_id: UUID) -> Command[int, AccountResponse]:
     """Make the command that carries an order out, under its request's event id."""
     targets, decide = _plan(order)
     return Command(

@@ -13,10 +13,7 @@ from uuid import UUID
 
 import msgspec
 
-from landed.log import fingerprint
-from landed.log.errors import UndecodableEventError
-from landed.log.ids import AggregateKey
-from landed.log.model import Event
+from landed.log import AggregateKey, Event, UndecodableEventError, fingerprint
 
 ORG: Final = UUID("6c616e64-6564-4000-8000-6163636f756e")
 """The organisation every account lies in. With ``ACCOUNT`` it makes an account's full key."""

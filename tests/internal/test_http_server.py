@@ -8,7 +8,7 @@ from contextlib import asynccontextmanager
 import pytest
 
 from landed._internal import http_server
-from landed._internal.sockets import bind, is_direct_host
+from landed._internal.sockets import bind
 
 pytestmark = pytest.mark.real_loop
 
@@ -17,6 +17,8 @@ HEAD = b"POST / HTTP/1.1\r\nHost: x\r\nContent-Length: 5\r\n\r\n"
 
 async def app(scope, receive, send):
     """Reads the body, then delays its response for longer than a request may take to arrive."""
+    if scope["type"] == "lifespan":
+        return
     while (await receive()).get("more_body"):
         pass
     await send({"type": "http.response.start", "status": 200, "headers": []})
@@ -26,18 +28,11 @@ async def app(scope, receive, send):
 
 
 @asynccontextmanager
-async def serving(**options):
+async def serving():
     ready = asyncio.Event()
     with bind("127.0.0.1", 0) as listening:
         running = asyncio.create_task(
-            http_server.serve(
-                app,
-                listening,
-                on_ready=ready.set,
-                running=asynccontextmanager(nothing)(),
-                grace_s=1,
-                **options,
-            )
+            http_server.serve(app, listening, on_ready=ready.set, grace_s=1)
         )
         await ready.wait()
         try:
@@ -45,10 +40,6 @@ async def serving(**options):
         finally:
             running.cancel()
             await asyncio.wait([running])
-
-
-async def nothing():
-    yield
 
 
 @pytest.mark.parametrize(
@@ -70,22 +61,3 @@ async def test_the_http_server_closes_a_connection_whose_request_is_incomplete_a
             pass
         writer.close()
         assert (b"last" in got) is has_response
-
-
-@pytest.mark.parametrize(
-    ("host", "has_response"),
-    [("evil.example", False), ("127.0.0.1.evil.example:80", False), ("localhost:8080", True)],
-)
-async def test_the_http_server_rejects_a_foreign_host_header_with_421(host, has_response):
-    """This prevents DNS rebinding."""
-    async with serving(is_open=True) as port:
-        reader, writer = await asyncio.open_connection("127.0.0.1", port)
-        writer.write(f"GET / HTTP/1.1\r\nHost: {host}\r\n\r\n".encode())
-        status = (await reader.readline()).split()[1]
-        writer.close()
-        assert status == (b"200" if has_response else b"421")
-
-
-@pytest.mark.parametrize("host", ["", "LOCALHOST", "127.0.0.1", "[::1]:80", "192.0.2.1:8080"])
-def test_an_ip_address_is_accepted_as_the_host_header(host):
-    assert is_direct_host(host)

@@ -5,6 +5,7 @@ import re
 import shutil
 import subprocess
 import tomllib
+from importlib import import_module
 from pathlib import Path
 
 import pytest
@@ -67,7 +68,12 @@ def test_the_demo_does_not_import_the_tests():
         assert not re.search(r"^\s*(from|import) tests\b", path.read_text(), re.MULTILINE), path
 
 
-def test_the_demo_application_imports_only_public_modules():
-    tree = ast.parse((ROOT / "demo/shop.py").read_text())
-    modules = {node.module for node in ast.walk(tree) if isinstance(node, ast.ImportFrom)}
-    assert {name for name in modules if name.startswith("landed")} <= {*PUBLIC_MODULES}
+def test_the_demo_imports_only_public_names():
+    public = {f"{path}.{name}" for path in PUBLIC_MODULES for name in import_module(path).__all__}
+    imported = set()
+    for file in (ROOT / "demo").rglob("*.py"):
+        for node in ast.walk(ast.parse(file.read_text())):
+            if isinstance(node, ast.Import | ast.ImportFrom):
+                prefix = f"{node.module}." if isinstance(node, ast.ImportFrom) else ""
+                imported.update(prefix + alias.name for alias in node.names)
+    assert {name for name in imported if name.startswith("landed.")} - public == set()

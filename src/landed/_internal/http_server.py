@@ -5,14 +5,14 @@ from __future__ import annotations
 import asyncio
 import socket
 from collections.abc import Callable, Iterator
-from contextlib import AbstractAsyncContextManager, contextmanager
+from contextlib import contextmanager
 from typing import Any, Final
 
 import uvicorn
 from uvicorn.protocols.http.h11_impl import H11Protocol, RequestResponseCycle
 
 from landed._internal.process import on_stop_signal
-from landed._internal.sockets import ACCEPTED_AT_ONCE, MISDIRECTED, is_direct_host, raise_backlog
+from landed._internal.sockets import ACCEPTED_AT_ONCE, raise_backlog
 
 REQUEST_S: Final = 10.0
 """Seconds a connection has to start a request, and again to finish sending it."""
@@ -25,11 +25,8 @@ async def serve(
     listening: socket.socket,
     *,
     on_ready: Callable[[], None],
-    on_stop: Callable[[], None] = lambda: None,
-    running: AbstractAsyncContextManager[None] | None = None,
     grace_s: int,
     connections_max: int | None = None,
-    is_open: bool = False,
 ) -> None:
     """Serve an ASGI application until SIGTERM or SIGINT, then finish the requests in progress.
 
@@ -37,16 +34,12 @@ async def serve(
         app: The ASGI application.
         listening: A bound socket.
         on_ready: Called once the server accepts connections.
-        on_stop: Called at shutdown to close long-lived connections.
-        running: A context manager that replaces the ASGI lifespan. Its errors reach the caller.
         grace_s: Seconds to wait for requests in progress at shutdown.
         connections_max: Maximum concurrent connections. Further ones get status 503.
-        is_open: Whether the application has no authentication. If true, the ``Host`` header must be
-            an IP address or ``localhost``, which prevents DNS rebinding attacks.
     """
     config = uvicorn.Config(
-        _HostCheck(app) if is_open else app,
-        lifespan="on" if running is None else "off",
+        app,
+        lifespan="on",
         log_config=None,
         access_log=False,
         backlog=ACCEPTED_AT_ONCE,
@@ -56,30 +49,9 @@ async def serve(
         limit_concurrency=connections_max,
         timeout_graceful_shutdown=grace_s,
     )
-    server = _Server(config, on_ready, on_stop)
+    server = _Server(config, on_ready)
     on_stop_signal(lambda number: server.handle_exit(number, None))
-    if running is None:
-        await server.serve(sockets=[listening])
-        return
-    async with running:
-        await server.serve(sockets=[listening])
-
-
-class _HostCheck:
-    """ASGI middleware that prevents DNS rebinding by rejecting unexpected ``Host`` headers."""
-
-    def __init__(self, app: Any) -> None:
-        self._app = app
-
-    async def __call__(self, scope: Any, receive: Any, send: Any) -> None:
-        if scope["type"] != "lifespan":
-            host = b",".join(value for name, value in scope["headers"] if name == b"host")
-            if not is_direct_host(host.decode("latin-1")):
-                start = {"status": 421, "headers": [(b"content-type", b"text/plain")]}
-                await send({"type": "http.response.start", **start})
-                await send({"type": "http.response.body", "body": MISDIRECTED.encode()})
-                return
-        await self._app(scope, receive, send)
+    await server.serve(sockets=[listening])
 
 
 class TimedProtocol(H11Protocol):
@@ -114,21 +86,14 @@ class TimedProtocol(H11Protocol):
 
 
 class _Server(uvicorn.Server):
-    def __init__(
-        self, config: uvicorn.Config, on_ready: Callable[[], None], on_stop: Callable[[], None]
-    ) -> None:
+    def __init__(self, config: uvicorn.Config, on_ready: Callable[[], None]) -> None:
         super().__init__(config)
         self._on_ready = on_ready
-        self._on_stop = on_stop
 
     async def startup(self, sockets: list[socket.socket] | None = None) -> None:
         await super().startup(sockets)
         raise_backlog(sockets or ())
         self._on_ready()
-
-    async def shutdown(self, sockets: list[socket.socket] | None = None) -> None:
-        self._on_stop()
-        await super().shutdown(sockets)
 
     @contextmanager
     def capture_signals(self) -> Iterator[None]:

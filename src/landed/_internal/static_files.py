@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from importlib import resources
-from importlib.resources.abc import Traversable
 from typing import Final, NamedTuple
 
 PAGE_HEADERS: Final = {
@@ -29,21 +28,13 @@ class StaticFile(NamedTuple):
     data: bytes
 
 
-def shared_files() -> Traversable:
-    """Return the directory of the static files that Landed's web pages share, such as CSS."""
-    return resources.files("landed") / "dashboard" / "static"
-
-
-def static_file(name: str, *folders: Traversable) -> StaticFile | None:
-    """Read the static file ``name`` from the first of ``folders`` that contains it.
+def static_file(name: str) -> StaticFile | None:
+    """Read one of the dashboard's static files.
 
     Return ``None`` if the file is missing, its extension is unsupported, or ``name`` has a slash.
     """
     kind = _KINDS.get(name.rpartition(".")[2])
     if kind is None or len(name) > 100 or not name.isascii() or "/" in name or "\\" in name:
         return None
-    for folder in folders:
-        file = folder / name
-        if file.is_file():
-            return StaticFile(f"{kind}; charset=utf-8", file.read_bytes())
-    return None
+    file = resources.files("landed") / "dashboard" / "static" / name
+    return StaticFile(f"{kind}; charset=utf-8", file.read_bytes()) if file.is_file() else None

@@ -35,7 +35,7 @@ from landed._internal.keys import PayloadUnreadableError, get_encryption_keys
 from landed._internal.operators import Operator, check_auth
 from landed._internal.process import on_thread
 from landed._internal.replies import Reply
-from landed._internal.static_files import PAGE_HEADERS, shared_files, static_file
+from landed._internal.static_files import PAGE_HEADERS, static_file
 from landed._internal.task_errors import ActionRejectedError
 from landed.dashboard import activity, aggregates
 from landed.dashboard.activity import InvalidRequestError, check_text
@@ -194,7 +194,7 @@ def is_static(path: str) -> bool:
 
 
 def _file_response(name: str, *, is_read_only: bool = False) -> Response:
-    if (file := static_file(name, shared_files())) is None:
+    if (file := static_file(name)) is None:
         return PlainTextResponse("Not found.", 404)
     data = file.data
     if is_read_only:  # the page then hides its buttons

@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 import pytest
 
 from demo.balancer import Backend, Balancer
-from landed._internal.sockets import bind
+from demo.http import listen_on
 
 pytestmark = pytest.mark.real_loop
 
@@ -79,7 +79,7 @@ async def balancing(*behaviours: Session, control=None) -> AsyncIterator[Bench]:
             node.port = server.sockets[0].getsockname()[1]
             backends.append(Backend(f"node-{number}", "127.0.0.1", node.port))
         balancer = Balancer(lambda: backends, control=control or nothing)
-        listening = bind("127.0.0.1", 0)
+        listening = listen_on("127.0.0.1", 0)
         await balancer.start(listening)
         stack.push_async_callback(balancer.close)
         yield Bench(listening, listening.getsockname()[1], nodes)

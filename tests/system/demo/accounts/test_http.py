@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+from uuid import UUID
+
 import pytest
 
-from landed._internal.errors import OutcomeUnknownError
-from landed.log import RetryPolicy
+from landed.log import OutcomeUnknownError, RetryPolicy
 from tests.system.demo.accounts.replicas import X, Y, replicas
 
 pytestmark = pytest.mark.simulated_loop
@@ -20,7 +21,7 @@ async def test_a_retry_gets_its_first_response_on_any_replica_despite_later_chan
         assert first.headers["idempotency-replayed"] == "false"
         await fleet.deposit(X, 7, key="K2", on=1)
         for on in (0, 1):
-            again = await fleet.deposit(X, 50, key="K1", on=on)
+            again = await fleet.deposit(X, 50, key='"K1"', on=on)
             assert again.content == first.content
             assert again.headers["idempotency-result"] == "original"
             assert again.headers["idempotency-replayed"] == "true"
@@ -36,6 +37,16 @@ async def test_a_deposit_without_an_idempotency_key_returns_a_generated_key_that
         again = await fleet.deposit(X, 500, key=first.headers["idempotency-key"])
         assert again.content == first.content
         assert len({event.event_id for event in await fleet.events(X)}) == 2
+
+
+@pytest.mark.parametrize(
+    "keys", [[""], ['"a'], ["a b"], ["x" * 256], [str(UUID(int=0))], ["a", "a"]]
+)
+async def test_a_deposit_with_an_invalid_or_repeated_key_is_rejected(keys):
+    async with replicas() as fleet:
+        response = await fleet.deposit(X, 5, headers=[("Idempotency-Key", key) for key in keys])
+        assert (response.status_code, response.json()["code"]) == (400, "BAD_IDEMPOTENCY_KEY")
+        assert await fleet.events(X) == []
 
 
 async def test_a_withdrawal_rejected_for_insufficient_funds_reports_the_balance_and_can_succeed_on_retry():

@@ -1,4 +1,4 @@
-"""A key is read the same on every replica, and a bad one is never replaced."""
+"""An invalid ``Idempotency-Key`` header is rejected, and a valid one is scoped to its caller."""
 
 from __future__ import annotations
 
@@ -6,17 +6,12 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from demo.accounts.headers import RequestKey, read_key
-from landed._internal.idempotency_key import BadKeyError, key_text
+from landed._internal.idempotency_key import BadKeyError, key_text, parse_key_header
 from landed.log import ServiceIdentity
 
 CLIENT = "0d9e9cd1-0000-4000-8000-000000000001"
 IDENTITY = ServiceIdentity.from_config(CLIENT)
 SOME_UUID = "8e03978e-40d5-43e8-bc93-6894a57f9324"
-
-
-def read(*lines: str, scope: str = "", identity: ServiceIdentity = IDENTITY) -> RequestKey:
-    return read_key(lines, identity, scope=scope)
 
 
 @pytest.mark.parametrize(
@@ -50,20 +45,20 @@ def read(*lines: str, scope: str = "", identity: ServiceIdentity = IDENTITY) -> 
 )
 def test_an_invalid_idempotency_key_is_rejected_instead_of_replaced_by_a_generated_key(value):
     with pytest.raises(BadKeyError):
-        read(value)
+        parse_key_header([value])
 
 
 def test_two_idempotency_key_headers_are_rejected_even_if_they_are_equal():
     with pytest.raises(BadKeyError, match="more than one"):
-        read("abc", "abc")
+        parse_key_header(["abc", "abc"])
 
 
 def test_the_same_idempotency_key_maps_to_different_event_ids_for_different_callers():
-    ids = {read("abc", scope=scope).event_id for scope in ("", "alice", "bob")}
-    ids |= {read(SOME_UUID, scope=scope).event_id for scope in ("", "alice", "bob")}
+    ids = {IDENTITY.event_id_of("abc", scope=scope) for scope in ("", "alice", "bob")}
+    ids |= {IDENTITY.event_id_of(SOME_UUID, scope=scope) for scope in ("", "alice", "bob")}
     # A scope must not be able to run into the text behind it.
-    ids.add(read("bc", scope="a").event_id)
-    ids.add(read("c", scope="ab").event_id)
+    ids.add(IDENTITY.event_id_of("bc", scope="a"))
+    ids.add(IDENTITY.event_id_of("c", scope="ab"))
     assert len(ids) == 8
 
 
