@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import shutil
 from collections import Counter
-from collections.abc import Iterator
 from contextlib import nullcontext, suppress
 from pathlib import Path
 from uuid import UUID, uuid4
@@ -22,7 +21,6 @@ from landed.log import DeviceQueue
 from landed.log.offline.models import EventIdReusedError
 from landed.log.offline.store import QueueStore
 from tests.simulation.gateway_run import COVERED, Life, Login, Network, View
-from tests.support.log_server import ServerProcess
 
 pytestmark = pytest.mark.slow
 
@@ -102,9 +100,8 @@ class Device:
 
 
 @pytest.fixture(scope="module")
-def log_url(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
-    with ServerProcess(tmp_path_factory.mktemp("log")) as log:
-        yield log.url
+def log_url(tmp_path_factory: pytest.TempPathFactory) -> str:
+    return f"sqlite:///{tmp_path_factory.mktemp('log')}/log.sqlite"
 
 
 def live(seeds: range, folder: Path, log_url: str) -> Counter[str]:

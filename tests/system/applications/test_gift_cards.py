@@ -20,11 +20,11 @@ from starlette.testclient import TestClient
 from landed import Key, Landed
 from landed.aggregates import Store
 from tests.aggregates.shop import Card, evolve_card, issue
-from tests.support.log_server import Serving
+from tests.support.log_server import ServerProcess
 from tests.support.logs_on_postgres import LogDatabase
 
 
-@pytest.fixture(params=["memory", "sqlite", "postgres", "landed"])
+@pytest.fixture(params=["memory", "sqlite", "postgres", "celeriant"])
 def gift_cards(
     request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> Iterator[ModuleType]:
@@ -38,8 +38,7 @@ def gift_cards(
         case "postgres":
             url = request.getfixturevalue("postgres_place").new_log()
         case _:
-            server = stack.enter_context(Serving("memory:"))
-            url = f"celeriant://127.0.0.1:{server.port}"
+            url = stack.enter_context(ServerProcess(tmp_path, "--routing-rule", "org_id")).url
     monkeypatch.setenv("LANDED", url)
     monkeypatch.delitem(sys.modules, "gift_cards", raising=False)
     module = importlib.import_module("gift_cards")

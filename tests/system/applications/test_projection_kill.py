@@ -18,7 +18,6 @@ from landed import Key
 from landed.log import connect
 from landed.log.model import FeedRead
 from tests.support import forked
-from tests.support.log_server import Serving
 from tests.support.sqlite import wal_url
 from tests.system.applications.projected_purses import create, lines, transfer
 
@@ -55,8 +54,7 @@ async def test_a_projection_rebuilt_under_load_and_process_kills_matches_the_eve
             log = request.getfixturevalue("postgres_url")
             database = log.replace("postgresql:", "postgresql+psycopg:")
         else:
-            serving = stack.enter_context(Serving(f"sqlite:///{tmp_path}/log.sqlite"))
-            log, database = f"celeriant://127.0.0.1:{serving.port}", wal_url(tmp_path / "app.sqlite")
+            log, database = f"sqlite:///{tmp_path}/log.sqlite", wal_url(tmp_path / "app.sqlite")
         landed, store, purses, statement = create(database, log)
         engine = landed.runtime.sessions.kw["bind"]
         stack.callback(engine.dispose)

@@ -13,7 +13,6 @@ import random
 import subprocess
 import sys
 from collections import Counter
-from collections.abc import Iterator
 from contextlib import ExitStack, suppress
 from dataclasses import asdict, dataclass, field
 from pathlib import Path
@@ -27,7 +26,6 @@ from landed.aggregates.model import EVENT, RECEIPT
 from landed.log import Event, FeedRead, Log, LogRejectedError, Write, connect
 from tests.aggregates import shop
 from tests.support import forked
-from tests.support.log_server import Serving
 from tests.system.applications.shop_replica import COMMANDS, Fate, Request
 
 STEPS = 500
@@ -225,12 +223,10 @@ async def run_seed(url: str, seed: int) -> Counter[str]:
 
 
 @pytest.fixture
-def url(request, tmp_path) -> Iterator[str]:
-    if getattr(request, "param", "sqlite") == "postgres":
-        yield request.getfixturevalue("postgres_url")
-        return
-    with Serving(f"sqlite:///{tmp_path}/log.sqlite") as serving:
-        yield f"celeriant://127.0.0.1:{serving.port}"
+def url(request, tmp_path) -> str:
+    if request.param == "postgres":
+        return request.getfixturevalue("postgres_url")
+    return f"sqlite:///{tmp_path}/log.sqlite"
 
 
 @pytest.mark.parametrize("url", ["sqlite", "postgres"], indirect=True)

@@ -13,8 +13,8 @@ from typing import Self
 
 from tests.support import forked
 from tests.support.lines import next_line
-from tests.support.log_server import READY_S, Serving
 
+READY_S = 120.0
 CLIENT_ID = "0d9e9cd1-0000-4000-8000-000000000001"
 
 
@@ -80,19 +80,19 @@ class Process:
         self._errors.close()
 
 
-def replica(log_port: int, name: str, *flags: str, projection: str = "memory") -> Process:
-    """One replica on a log server."""
+def replica(log: str, name: str, *flags: str, projection: str = "memory") -> Process:
+    """Start one replica on the log with this URL."""
     return Process(
-        *("accounts", "--listen", "127.0.0.1:0", "--log", f"celeriant://127.0.0.1:{log_port}"),
+        *("accounts", "--listen", "127.0.0.1:0", "--log", log),
         *("--projection", projection, "--client-id", CLIENT_ID, "--replica", name, *flags),
         ready="accounts: listening on http://127.0.0.1:",
     )
 
 
 class Fleet:
-    """A log server and some replicas.
+    """Replicas that share a log.
 
-    ``engine`` is the URL that the server keeps its log at, SQLite in ``folder`` unless given;
+    ``engine`` is the log's URL, SQLite in ``folder`` unless given;
     ``projection`` is where replicas keep what they folded.
     """
 
@@ -111,7 +111,6 @@ class Fleet:
         self.replicas: list[Process] = []
 
     def __enter__(self) -> Self:
-        self.log = self._stack.enter_context(Serving(self._engine))
         for number in range(self._count):
             self.add(f"replica-{number}")
         return self
@@ -119,7 +118,7 @@ class Fleet:
     def add(self, name: str, *flags: str) -> Process:
         """Start one more."""
         added = self._stack.enter_context(
-            replica(self.log.port, name, *flags, projection=self.projection)
+            replica(self._engine, name, *flags, projection=self.projection)
         )
         self.replicas.append(added)
         return added

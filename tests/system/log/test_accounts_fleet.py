@@ -1,4 +1,4 @@
-"""Fleets of real processes over a real log server: keys hold wherever a request lands."""
+"""Fleets of real processes that share a log: keys hold wherever a request lands."""
 
 from __future__ import annotations
 
@@ -9,7 +9,8 @@ from uuid import uuid4
 import httpx
 import pytest
 
-from demo.__main__ import main as run
+from demo.__main__ import main
+from tests.support.log_server import ServerProcess
 from tests.system.log.accounts_process import CLIENT_ID, Fleet, Process, replica
 
 LAYOUTS = [
@@ -25,7 +26,7 @@ LAYOUTS = [
 def fleet(
     request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory
 ) -> Iterator[Fleet]:
-    """Three replicas on a log server."""
+    """Three replicas on one log."""
 
     def place(kind: str, otherwise: str | None) -> str | None:
         if kind != "postgres":
@@ -99,15 +100,30 @@ async def test_a_retry_gets_the_original_response_after_the_replica_that_served_
     assert "Traceback" not in errors
 
 
+@pytest.mark.parametrize(
+    ("host", "status"),
+    [
+        ("evil.example", 421),
+        ("127.0.0.1.evil.example:80", 421),
+        ("LOCALHOST", 200),
+        ("[::1]:80", 200),
+    ],
+)
+def test_a_replica_without_authentication_rejects_a_foreign_host_header(fleet, host, status):
+    """This prevents DNS rebinding."""
+    response = httpx.get(f"{fleet.replicas[0].url}/api/info", headers={"Host": host})
+    assert response.status_code == status
+
+
 async def test_during_a_log_outage_a_replica_returns_503_and_is_live_but_not_ready(tmp_path):
     with (
-        Fleet(tmp_path, 0) as running,
-        replica(running.log.port, "lonely", "--deadline", "1", "--attempt-timeout", "0.4") as alone,
+        ServerProcess(tmp_path) as server,
+        replica(server.url, "lonely", "--deadline", "1", "--attempt-timeout", "0.4") as alone,
     ):
         account = uuid4()
         async with httpx.AsyncClient(timeout=20) as http:
             assert (await deposit(http, alone, account, 5, "a")).status_code == 200
-            running.log.kill()
+            server.kill()
             response = await deposit(http, alone, account, 5, "b")
             assert (response.status_code, response.json()["outcome"]) == (503, "not_applied")
             assert (await http.get(f"{alone.url}/readyz")).status_code == 503
@@ -120,6 +136,7 @@ async def test_during_a_log_outage_a_replica_returns_503_and_is_live_but_not_rea
         (("--listen", "0.0.0.0:0"), "--caller-header"),
         (("--listen", "[::]:0"), "--caller-header"),
         (("--listen", "example.org:80"), "--caller-header"),
+        (("--listen", "127.0.0.1:99999"), "HOST:PORT"),
         (("--window", "20"), "window"),
         (("--attempt-timeout", "30"), "attempt_timeout"),
         (("--projection", "redis"), "memory"),
@@ -136,7 +153,9 @@ def test_the_accounts_service_prints_a_one_line_error_for_an_invalid_configurati
     flags, word, capsys
 ):
     first = ["accounts", "--log", "memory:", "--client-id", CLIENT_ID, "--listen", "127.0.0.1:0"]
-    assert run([*first, *flags]) == 2
+    with pytest.raises(SystemExit) as ended:
+        main([*first, *flags])
+    assert ended.value.code == 2
     output = capsys.readouterr().err
     assert word in output
     assert output.count("\n") == 1

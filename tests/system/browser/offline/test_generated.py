@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 from collections import Counter
-from collections.abc import Iterator
 from contextlib import closing
 from typing import Any
 from uuid import UUID, uuid4
@@ -14,7 +13,6 @@ from playwright.sync_api import Browser, Route
 
 from landed.aggregates import Event
 from tests.simulation.gateway_run import COVERED, QUEUES, Life, Login, Network, Paid0, Server, View
-from tests.support.log_server import Serving
 from tests.system.browser.offline.devices import Device, Shop, only_chromium, until
 
 STEPS = 60
@@ -118,9 +116,8 @@ class Tab:
 
 
 @pytest.fixture(scope="module")
-def log_url() -> Iterator[str]:
-    with Serving("memory:") as log:
-        yield f"celeriant://127.0.0.1:{log.port}"
+def log_url(tmp_path_factory: pytest.TempPathFactory) -> str:
+    return f"sqlite:///{tmp_path_factory.mktemp('log')}/log.sqlite"
 
 
 def live(

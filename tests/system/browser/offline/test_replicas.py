@@ -9,7 +9,6 @@ from typing import Any
 import pytest
 from playwright.sync_api import Browser, Page
 
-from tests.support.log_server import Serving
 from tests.system.browser.offline.devices import Device, Shop, until
 
 Begin = Callable[[str], tuple[Page, "Future[Any]"]]
@@ -29,12 +28,11 @@ SAVE = """async ([second, name, what]) => {
 
 @pytest.fixture(scope="module")
 def replicas(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[Shop, Shop]]:
-    with Serving("memory:") as log:
-        url = f"celeriant://127.0.0.1:{log.port}"
-        first, second = (Shop(tmp_path_factory.mktemp(name), log=url) for name in "ab")
-        yield first, second
-        first.stop()
-        second.stop()
+    url = f"sqlite:///{tmp_path_factory.mktemp('log')}/log.sqlite"
+    first, second = (Shop(tmp_path_factory.mktemp(name), log=url) for name in "ab")
+    yield first, second
+    first.stop()
+    second.stop()
 
 
 @pytest.fixture
