@@ -22,7 +22,8 @@ CONSEQUENCES = {
     "process": [],
 }
 BUSY_SHARE_MAX = 0.03
-STARTUP_WORK = [("job", 0), ("card", 0)]
+STARTUP_JOB = ("job", 0)
+STARTUP_EVENT = ("card", 0)
 LOGGED_PROBLEMS = re.compile(
     r"Traceback \(most recent call last\)|too many connections|WORKER TIMEOUT|NO MERCY|SIGKILL"
 )
@@ -30,7 +31,8 @@ LOGGED_PROBLEMS = re.compile(
 
 def list_expected(deployment: Deployment, exchanges: list[Exchange]) -> Counter[tuple[str, int]]:
     """List what must happen exactly once, because its request was acknowledged."""
-    expected = set(STARTUP_WORK) if deployment.row.server.enqueues_at_startup else set()
+    at_startup = {STARTUP_JOB, STARTUP_EVENT} if deployment.row.is_sqlite else {STARTUP_JOB}
+    expected = at_startup if deployment.row.server.enqueues_at_startup else set()
     for exchange in exchanges:
         if exchange.is_acknowledged:
             expected.update((kind, exchange.number) for kind in CONSEQUENCES[exchange.route])

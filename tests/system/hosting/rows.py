@@ -14,7 +14,7 @@ class Server:
     """Its command line, with the fields ``app``, ``socket`` and ``processes``."""
     interface: Literal["wsgi", "asgi"] = "wsgi"
     enqueues_at_startup: bool = False
-    """Whether the application enqueues a job and executes a command before the server forks."""
+    """Whether the application enqueues a job before the server forks. On SQLite, it also writes an event."""
     recycle_signal: signal.Signals = signal.SIGTERM
     is_recycled_by_master: bool = False
     """Whether the master gets ``recycle_signal``. Otherwise each of its processes does."""

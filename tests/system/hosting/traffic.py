@@ -93,7 +93,8 @@ class Traffic:
         return list({e.number: json.loads(e.body) for e in responses}.values())
 
     def list_incidents(self) -> list[str]:
-        response = self._http.get(f"{self._dashboard}/api/incidents").raise_for_status()
+        response = self._http.get(f"{self._dashboard}/api/incidents")
+        assert response.is_success, f"The dashboard responded with {response.status_code}."
         return [incident["summary"] for incident in response.json()["incidents"]]
 
     def _send_all(self, operations: Iterable[tuple[str, int]]) -> None:

@@ -6,7 +6,7 @@ Every shop adds a row to its table ``marks`` for each thing that happens, and ha
 import os
 import time
 
-from landed import Api, Key
+from landed import Api, Key, Landed
 from landed.aggregates import Aggregate, Event, Loaded, Store, Value
 from landed.providers import GitHub
 
@@ -45,8 +45,13 @@ def describe_card(card: Loaded[Card]) -> dict:
     return {"card": card.id, "version": card.version, "writer": card.state.last_writer}
 
 
-def write_at_startup(store: Store, cards: Aggregate) -> None:
-    """Execute a command, and leave the log open for the server's fork."""
+def write_at_startup(landed: Landed, store: Store, cards: Aggregate) -> None:
+    """Execute a command, and leave a SQLite log open for the server's fork."""
+    if not DATABASE_URL.startswith("sqlite"):
+        return
+    # The store's first use also opens the application's database, which must be closed at a fork.
+    store.load_sync(cards["startup"])
+    landed.close_sync()
     store.execute_sync(cards["startup"], add, STARTUP_NUMBER, key=Key.shared("startup"))
 
 

@@ -117,5 +117,5 @@ if common.ENQUEUES_AT_STARTUP:
     with app.app_context():
         pack.later(db.session, common.STARTUP_NUMBER)
         db.session.commit()
-        common.write_at_startup(store, cards)
+        common.write_at_startup(landed, store, cards)
         db.engine.dispose()  # as SQLAlchemy advises before a fork
