@@ -1,7 +1,6 @@
-"""Measure a device's sync through the gateway beside direct sync, and on a long history beside an empty one.
+"""Measure a device's sync through the gateway: a backlog, and a long history beside an empty one.
 
-The gateway is a FastAPI application in uvicorn, and direct sync goes to `landed log serve`. Each is another
-process on this machine, with a log of its own. The figures are medians of interleaved rounds.
+The gateway is a FastAPI application in uvicorn, in another process on this machine. The figures are medians.
 """
 
 import argparse
@@ -11,12 +10,10 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
-from functools import partial
 from pathlib import Path
 from statistics import median
-from typing import Any
 from uuid import uuid4
 
 import httpx
@@ -25,7 +22,7 @@ from fastapi import FastAPI
 
 from landed import Landed
 from landed.aggregates import Event, Store, Value
-from landed.log import DeviceQueue, QueueTransaction, connect
+from landed.log import DeviceQueue
 from tests.support import postgres
 
 _LOG_URL = "LANDED_BENCH_LOG"
@@ -65,11 +62,12 @@ async def count_events(name: str) -> int:
 
 
 @contextmanager
-def serve(arguments: str, log_url: str) -> Iterator[int]:
-    """Run ``python -m`` with these arguments, and yield the port that replaces ``{port}`` in them."""
+def serve(log_url: str) -> Iterator[int]:
+    """Run the gateway on a log, and yield its port."""
     with socket.create_server(("127.0.0.1", 0)) as free:
         port = free.getsockname()[1]
-    command = [sys.executable, "-m", *arguments.format(port=port, log=log_url).split()]
+    command = [sys.executable, "-m", "uvicorn", "benchmarks.offline:app"]
+    command += ["--port", str(port), "--log-level", "warning"]
     environment = {**os.environ, _LOG_URL: log_url}
     with subprocess.Popen(command, env=environment, stdout=subprocess.DEVNULL) as server:
         try:
@@ -83,37 +81,25 @@ def serve(arguments: str, log_url: str) -> Iterator[int]:
             server.terminate()
 
 
-def time_sync(
-    queue: DeviceQueue, to: Any, save: Callable[[QueueTransaction], object], count: int
-) -> float:
-    """Save events, and return the seconds that their sync takes."""
-    queue.save(lambda tx: [save(tx) for _ in range(count)])
+def time_sync(queue: DeviceQueue, http: httpx.Client, name: str, count: int) -> float:
+    """Save sales of one till, and return the seconds that their sync takes."""
+    queue.save(lambda tx: [tx.add(name, SALE) for _ in range(count)])
     began = time.perf_counter()
-    synced = queue.sync(to, timeout=600)
+    synced = queue.sync(http, timeout=600)
     seconds = time.perf_counter() - began
     if (synced.landed, synced.left) != (count, 0):
         raise SystemExit(f"The sync failed: {synced}")
     return seconds
 
 
-def compare_backlogs(
-    folder: Path, http: httpx.Client, log_url: str, count: int, rounds: int
-) -> None:
-    """Print the rates at which a backlog of one aggregate syncs."""
-    through, direct = [], []
+def measure_backlog(folder: Path, http: httpx.Client, count: int, rounds: int) -> None:
+    """Print the rate at which a backlog of one aggregate syncs."""
+    seconds = []
     for _ in range(rounds):
         name = uuid4().hex
-        with DeviceQueue.open(folder / f"{name}-1.db", user="anonymous") as queue:
-            through.append(time_sync(queue, http, partial(add_sale, name), count))
-        with DeviceQueue.open(folder / f"{name}-2.db") as queue:
-            direct.append(
-                time_sync(queue, partial(connect, log_url), partial(enqueue_sale, name), count)
-            )
-    rates = count / median(through), count / median(direct)
-    print(
-        f"{count:,} queued events: {rates[0]:,.0f} per s through the gateway, {rates[1]:,.0f} per s "
-        f"directly. Ratio {rates[0] / rates[1]:.2f}"
-    )
+        with DeviceQueue.open(folder / f"{name}.db", user="anonymous") as queue:
+            seconds.append(time_sync(queue, http, name, count))
+    print(f"{count:,} queued events: {count / median(seconds):,.0f} per s")
 
 
 def compare_histories(folder: Path, http: httpx.Client, history: int, per_write: int) -> None:
@@ -121,31 +107,21 @@ def compare_histories(folder: Path, http: httpx.Client, history: int, per_write:
     with DeviceQueue.open(
         folder / "history.db", user="anonymous", upload_events_max=per_write
     ) as queue:
-        time_sync(queue, http, partial(add_sale, "long"), history)
+        time_sync(queue, http, "long", history)
         if http.get("count", params={"name": "long"}).json() != history:
             raise SystemExit("The history is incomplete.")
         long, empty = [], []
         for _ in range(200):
-            long.append(time_sync(queue, http, partial(add_sale, "long"), 1))
-            empty.append(time_sync(queue, http, partial(add_sale, uuid4().hex), 1))
+            long.append(time_sync(queue, http, "long", 1))
+            empty.append(time_sync(queue, http, uuid4().hex, 1))
     print(
         f"A sync of one event: {median(long) * 1000:.1f} ms after {history:,} events in writes of "
         f"{per_write}, {median(empty) * 1000:.1f} ms after none. Ratio {median(long) / median(empty):.2f}"
     )
 
 
-def add_sale(name: str, tx: QueueTransaction) -> None:
-    """Queue a sale for the gateway."""
-    tx.add(name, SALE)
-
-
-def enqueue_sale(name: str, tx: QueueTransaction) -> None:
-    """Queue a sale for direct sync."""
-    tx.enqueue(*store.encode(tills[name], SALE))
-
-
 def main() -> None:
-    """Run both comparisons."""
+    """Run both measurements."""
     parser = argparse.ArgumentParser(
         prog="python -m benchmarks.offline",
         description=__doc__,
@@ -155,7 +131,7 @@ def main() -> None:
         "--log", choices=["postgres", "sqlite"], default="postgres", help="the log's storage"
     )
     parser.add_argument("--events", type=int, default=10_000, help="the size of the backlog")
-    parser.add_argument("--rounds", type=int, default=7, help="backlogs for each way of syncing")
+    parser.add_argument("--rounds", type=int, default=7, help="the number of backlogs")
     parser.add_argument(
         "--history", type=int, default=100_000, help="the events of the long history"
     )
@@ -166,18 +142,15 @@ def main() -> None:
     with ExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
         folder.chmod(0o755)  # PostgreSQL does not run as root
-        logs = [f"sqlite:///{folder}/log-{number}.db" for number in (1, 2)]
+        log_url = f"sqlite:///{folder}/log.db"
         if options.log == "postgres":
             cluster = stack.enter_context(postgres.cluster(folder, settings=SETTINGS))
-            logs = [cluster.landed_url(cluster.create()) for _ in logs]
-        uvicorn = "uvicorn benchmarks.offline:app --port {port} --log-level warning"
-        log_server = "landed log serve --engine {log} --listen 127.0.0.1:{port}"
-        gateway_port = stack.enter_context(serve(uvicorn, logs[0]))
-        log_url = f"celeriant://127.0.0.1:{stack.enter_context(serve(log_server, logs[1]))}"
+            log_url = cluster.landed_url(cluster.create())
+        gateway_port = stack.enter_context(serve(log_url))
         http = stack.enter_context(
             httpx.Client(base_url=f"http://127.0.0.1:{gateway_port}", timeout=600)
         )
-        compare_backlogs(folder, http, log_url, options.events, options.rounds)
+        measure_backlog(folder, http, options.events, options.rounds)
         compare_histories(folder, http, options.history, options.per_write)
 
 
