@@ -56,6 +56,10 @@ class ServerTime:
         self._start_monotonic = clock.monotonic_ms()
         self._last = not_below
 
+    def advance_to(self, stamp: WallMs) -> None:
+        """Continue from another process's timestamp, if that is ahead."""
+        self._start_wall = WallMs(self._start_wall + max(0, stamp - self.stamp()))
+
     def stamp(self) -> WallMs:
         """Return the current time in Unix milliseconds.
 

@@ -205,14 +205,15 @@ async def on_thread(
     return await future
 
 
-async def close_on(executor: Executor, close: Callable[[], object]) -> None:
-    """Call ``close`` on an executor's thread, or on this one if Python has already stopped the executor."""
+async def run_on(executor: Executor, work: Callable[[], R]) -> R:
+    """Call ``work`` on an executor's thread, or on this one if Python has already stopped the executor."""
     try:
-        closing = asyncio.get_running_loop().run_in_executor(executor, close)
-    except RuntimeError:  # in an `atexit` function
-        close()
-    else:
-        await closing
+        running = asyncio.get_running_loop().run_in_executor(executor, work)
+    except RuntimeError as error:
+        if "shutdown" not in str(error):  # no thread could start, but the work is queued
+            raise
+        return work()  # in an `atexit` function, or a thread that outlives the main one
+    return await running
 
 
 def start_loop(

@@ -91,66 +91,31 @@ def validate_write(
     changes = []
     for part in write.parts:
         head = state.head(part.key)
-        lowest, highest = _sequence_range(part.events)
         rejection = _check_existence(part, head)
-        if rejection is None:
-            key = part.key
-            committed_seq = None
-            in_flight = None
-            if part.enforce_sequence:
-                committed_seq = state.highest_seq(key, write.client_id)
-                in_flight = state.in_flight(key, write.client_id)
-            rejection = check_version_and_sequence(
-                key,
-                part.expected_version,
-                head.version,
-                lowest,
-                highest,
-                committed_seq,
-                in_flight,
-                seq_jump_max,
-            )
+        # Check the version first. A writer with a stale view must get a conflict, because handling a
+        # duplicate-sequence error instead would apply the write twice (rules W3, W5, W6, I13).
+        if rejection is None and part.expected_version not in (None, head.version):
+            rejection = VersionConflict(part.key, part.expected_version, head.version)
+        if rejection is None and part.enforce_sequence:
+            rejection = _check_sequence(part, write.client_id, state, seq_jump_max)
         if rejection is not None:
             return _add_other_conflicts(rejection, write.parts, state)
         if part.events:
+            _, highest = _sequence_range(part.events)
             changes.append(
                 AggregateChange(part.key, _head_after_append(head, part, write, now_ms), highest)
             )
     return tuple(changes)
 
 
-def check_version_and_sequence(
-    key: AggregateKey,
-    expected_version: int | None,
-    version: int,
-    lowest: int,
-    highest: int,
-    committed_seq: int | None,
-    in_flight: int | None,
-    seq_jump_max: int,
+def _check_sequence(
+    part: Part, client_id: ClientId, state: KnownState, seq_jump_max: int
 ) -> Rejection | None:
-    """Check a write to one aggregate for a version conflict or a duplicate sequence number.
-
-    Return the rejection, or ``None`` if the write is valid. See rules W5 and W6 in docs/development/rules.
-
-    Args:
-        key: The aggregate's key, to report in the rejection.
-        expected_version: The aggregate version that the client expects, or ``None`` for any.
-        version: The aggregate's current version, or its last one if it was deleted.
-        lowest: The lowest sequence number of the new events.
-        highest: The highest sequence number of the new events.
-        committed_seq: The highest sequence number that the client has committed to the aggregate, or 0.
-            Pass ``None`` to skip the sequence number checks.
-        in_flight: The highest sequence number of the client's uncommitted writes, if any.
-        seq_jump_max: How far a sequence number may exceed the client's highest so far, or 0 for
-            no limit.
-    """
-    # Check the version first. A writer with a stale view must get a conflict, because handling a
-    # duplicate-sequence error instead would apply the write twice (rules W3, I13).
-    if expected_version is not None and expected_version != version:
-        return VersionConflict(key, expected_version, version)
-    if committed_seq is None:
-        return None
+    """Return a rejection if a write to one aggregate repeats a sequence number, or skips too many."""
+    key = part.key
+    lowest, highest = _sequence_range(part.events)
+    committed_seq = state.highest_seq(key, client_id)
+    in_flight = state.in_flight(key, client_id)
     used_seq = committed_seq if in_flight is None or in_flight < committed_seq else in_flight
     # "Already written" would be untrue if the flush fails (rules I3, I9).
     if in_flight is not None and in_flight >= lowest:

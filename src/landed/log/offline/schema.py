@@ -30,7 +30,7 @@ from landed.log.offline.models import (
     QueueOwner,
     Status,
 )
-from landed.log.storage.sqlite.file import FileLock
+from landed.log.storage.sqlite.locks import FileLock
 
 # --- The schema of a queue file, and functions that open and validate it.
 

@@ -52,7 +52,8 @@ from landed.log.offline.schema import (
     read_status,
     unpack_key,
 )
-from landed.log.storage.sqlite.file import FileLock, resolve
+from landed.log.storage.sqlite.file import resolve
+from landed.log.storage.sqlite.locks import FileLock
 
 # --- The transaction object that ``DeviceQueue.save`` passes to your function.
 

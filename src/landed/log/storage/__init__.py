@@ -1,4 +1,4 @@
-"""Storage engines of the event log: memory, SQLite and PostgreSQL.
+"""Storage engines of the event log: SQLite, which also serves ``memory:``, and PostgreSQL.
 
 Start with interface.py.
 """

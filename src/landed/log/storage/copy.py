@@ -20,7 +20,7 @@ from landed.log.limits import MIB, Limits
 from landed.log.model import FeedKind
 from landed.log.postgres.dsn import Dsn
 from landed.log.protocol.codec import decode_events
-from landed.log.storage.interface import AggregateState, LogIdentity, Staged
+from landed.log.storage.interface import LogIdentity, Staged
 from landed.log.storage.postgres.loading import LogLoader
 from landed.log.storage.sqlite.file import LogFile
 from landed.log.storage.sqlite.schema import ENTRY_COLUMNS, decode_head, decode_ids, verify_entry
@@ -132,4 +132,4 @@ def _decode_entry(row: Any) -> Staged:
         last_client=client_id,
         last_user=user_id,
     )
-    return Staged(key, FeedKind(kind), position, head, events, 0, AggregateState(key, head))
+    return Staged(key, FeedKind(kind), position, head, events, 0)

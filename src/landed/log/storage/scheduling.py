@@ -1,85 +1,21 @@
-"""Scheduling of commits: the queue of changes, the choice of thread, and background cleanup."""
+"""What both engines schedule: the queue of changes, and background cleanup."""
 
 from __future__ import annotations
 
 import asyncio
 from collections import deque
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from concurrent.futures import Executor
-from pathlib import Path
-from typing import Generic, NamedTuple, TypeVar
+from typing import Final, NamedTuple
 
-from landed._internal.errors import StorageError
 from landed._internal.instrumentation import EventCallback
-from landed.log.limits import Limits
-from landed.log.model import Mutation
-from landed.log.storage.group_commit.uncommitted import (
-    size_of_change,
-)
+from landed.log.limits import EVENTS_MAX, Limits
+from landed.log.model import Mutation, TooLarge, Write
+from landed.log.protocol.codec import encode_request
 from landed.log.storage.interface import ResponseCallback
 
-# --- Test hooks that pause, slow down or fail a flush. They are inactive in production.
-#
-# The environment variables apply only if ``LANDED_TEST=1``. ``LANDED_TEST_SLOW_FLUSH_MS`` delays
-# every flush. If the file named by ``LANDED_TEST_FAIL_FLUSH_FILE`` exists, the next flush removes it
-# and fails.
-
-
-class FlushGate:
-    """A hook that lets tests pause, delay or fail a writer's commits."""
-
-    def __init__(self, environment: Mapping[str, str]) -> None:
-        is_test = environment.get("LANDED_TEST") == "1"
-        file = environment.get("LANDED_TEST_FAIL_FLUSH_FILE") if is_test else None
-        slow_ms = environment.get("LANDED_TEST_SLOW_FLUSH_MS", "0") if is_test else "0"
-        self.slow_s = float(slow_ms or 0) / 1000
-        """Delay before each flush, in event loop time (virtual in a simulation)."""
-        self.fails_next: StorageError | None = None
-        """An error for the next flush to raise instead of committing."""
-        self._fail_file = Path(file) if file else None
-        self._is_held = False
-        self._held: Callable[[], None] | None = None
-
-    @property
-    def is_open(self) -> bool:
-        """Whether commits start immediately. False while a test pauses or delays them."""
-        return not (self._is_held or self.slow_s)
-
-    def hold(self) -> None:
-        """Pause commits until ``release``, so that a test can observe uncommitted writes."""
-        self._is_held = True
-
-    def release(self) -> None:
-        """Allow commits again after ``hold``, and start the one that was waiting, if any."""
-        self._is_held = False
-        held_flush = self._held
-        self._held = None
-        if held_flush is not None:
-            held_flush()
-
-    def enter(self, loop: asyncio.AbstractEventLoop, flush: Callable[[], None]) -> None:
-        """Start a commit by calling ``flush``: now, or later if a test pauses or delays commits."""
-        if self._is_held:
-            self._held = flush
-        elif self.slow_s:
-            loop.call_later(self.slow_s, flush)
-        else:
-            flush()
-
-    def raise_if_failing(self) -> None:
-        """Raise an error if a test has asked for the next commit to fail.
-
-        Raises:
-            StorageError: The injected failure. Nothing was stored.
-        """
-        error = self.fails_next
-        self.fails_next = None
-        if error is not None:
-            raise error
-        if self._fail_file is not None and self._fail_file.exists():
-            self._fail_file.unlink(missing_ok=True)
-            raise StorageError("Flush failure injected by a test.")
-
+_EVENT_OVERHEAD: Final = 64
+"""Approximate size of an event without its payload, in memory and on disk."""
 
 # --- Incremental background removal of trimmed and deleted batches (rule C13).
 
@@ -180,14 +116,9 @@ class WaitingChange(NamedTuple):
 
     change: Mutation
     done: ResponseCallback
-    is_revalidation: bool
-    """Whether this is a revalidation after the change that it depended on ended (rule W19)."""
 
 
-_W = TypeVar("_W", bound=WaitingChange)
-
-
-class WaitingChanges(Generic[_W]):
+class WaitingChanges:
     """A FIFO queue of the write, trim and delete requests that are waiting to be validated.
 
     It also tracks the number and size of all requests that are not committed yet, so that the
@@ -199,25 +130,25 @@ class WaitingChanges(Generic[_W]):
         self._bytes_max = limits.queued_bytes_max
         self.count = 0
         self.bytes = 0
-        self.waiting: deque[_W] = deque()
-        """Changes that wait for a lookup, in order of arrival."""
+        self.waiting: deque[WaitingChange] = deque()
+        """Changes that wait for a transaction, in order of arrival."""
 
     def is_full(self) -> bool:
         """Return whether the queue has reached its limit on the number or total size of requests."""
         return self.count >= self._count_max or self.bytes >= self._bytes_max
 
-    def wait(self, arrival: _W) -> None:
+    def wait(self, arrival: WaitingChange) -> None:
         """Append a write, trim or delete request to the queue of requests awaiting validation."""
         self.waiting.append(arrival)
         self._count(arrival.change)
 
-    def take(self) -> _W:
+    def take(self) -> WaitingChange:
         """Remove and return the oldest request in the queue of requests awaiting validation."""
         arrival = self.waiting.popleft()
         self._uncount(arrival.change)
         return arrival
 
-    def take_all(self) -> list[_W]:
+    def take_all(self) -> list[WaitingChange]:
         """Empty the queue of requests awaiting validation, and return them, oldest first."""
         return [self.take() for _ in range(len(self.waiting))]
 
@@ -228,3 +159,26 @@ class WaitingChanges(Generic[_W]):
     def _uncount(self, change: Mutation) -> None:
         self.count -= 1
         self.bytes -= size_of_change(change)
+
+
+def size_of_change(change: Mutation) -> int:
+    """Return the approximate size of a request in bytes."""
+    if not isinstance(change, Write):
+        return _EVENT_OVERHEAD
+    return sum(
+        [len(event.value) + _EVENT_OVERHEAD for part in change.parts for event in part.events]
+    )
+
+
+def check_size(change: Mutation, limits: Limits) -> TooLarge | None:
+    """Return ``TooLarge`` for a write with too many events or bytes, otherwise None (rule W21)."""
+    if not isinstance(change, Write):
+        return None
+    events = sum([len(part.events) for part in change.parts])
+    if events > EVENTS_MAX:
+        return TooLarge(events, EVENTS_MAX, "events")
+    # The encoded size is under three times the estimate, so few writes need encoding here.
+    if 3 * size_of_change(change) <= limits.max_request_size:
+        return None
+    size = len(encode_request(change, bytes(16)))
+    return TooLarge(size, limits.max_request_size) if size > limits.max_request_size else None

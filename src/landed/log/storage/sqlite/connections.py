@@ -1,0 +1,224 @@
+"""A process's connections to a log file.
+
+SQLite tracks a file's locks for the whole process, which has two consequences:
+
+- Closing any descriptor of the file drops the locks of all connections. So all engines of a process
+  share one pool for each file (rule C20).
+- A forked child believes that it has its parent's locks, even for connections of its own. So a fork
+  waits for transactions to end, and closes the connections (rule C21).
+"""
+
+from __future__ import annotations
+
+import os
+import sqlite3
+import threading
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Final
+
+from landed._internal.errors import ConfigurationError, StorageError
+from landed._internal.process import OwnedByProcess, is_loading_in_uwsgi, on_fork
+from landed._internal.sqlite_files import OpenFiles
+
+BUSY_TIMEOUT_MS: Final = 2_000
+"""Time to wait for another application's lock on the file before failing."""
+_FORK_WAIT_S: Final = 10.0
+"""After this time, a fork proceeds during a transaction. That child cannot open the file."""
+_HEADER_BYTES: Final = 100
+_SETTINGS: Final = """
+PRAGMA synchronous = FULL; PRAGMA fullfsync = ON; PRAGMA checkpoint_fullfsync = ON;
+PRAGMA trusted_schema = OFF; PRAGMA cell_size_check = ON; PRAGMA temp_store = MEMORY;
+PRAGMA secure_delete = ON;  -- overwrite removed events
+PRAGMA wal_autocheckpoint = 2000;  -- 8 MiB; a checkpoint stalls one commit
+PRAGMA journal_size_limit = 16777216;  -- a long read lets the write-ahead log grow
+"""
+
+
+def connect(path: Path) -> sqlite3.Connection:
+    """Open a connection with explicit transactions. It never creates the file."""
+    db = sqlite3.connect(
+        f"{path.as_uri()}?mode=rw",
+        uri=True,
+        isolation_level=None,
+        timeout=BUSY_TIMEOUT_MS / 1000,
+        check_same_thread=False,
+    )
+    try:
+        db.executescript(_SETTINGS)
+    except BaseException:
+        db.close()
+        raise
+    return db
+
+
+def flush(path: Path) -> None:
+    """Make the contents of a file or directory durable."""
+    descriptor = os.open(path, os.O_RDONLY)
+    try:
+        os.fsync(descriptor)
+    finally:
+        os.close(descriptor)
+
+
+def _open_wal(db: sqlite3.Connection, path: Path) -> None:
+    if db.execute("PRAGMA journal_mode = WAL").fetchall() != [("wal",)]:
+        raise StorageError(f"{path} cannot use a write-ahead log. Put it on a local file system.")
+    db.execute("PRAGMA user_version").fetchall()  # SQLite opens and recovers it on the first read
+    # A killed process may have written a commit without flushing it. Clients must not see that
+    # commit until it is durable (rule C10).
+    flush(Path(f"{path}-wal"))
+
+
+class ConnectionPool(OwnedByProcess):
+    """The connections to one file, which are opened on demand. Use it within ``POOLS.in_use()``."""
+
+    def __init__(self, path: Path) -> None:
+        self._path = path
+        try:
+            self._descriptor = os.open(path, os.O_RDWR)
+        except OSError as error:
+            raise ConfigurationError(
+                f"Cannot open {path}: {error.strerror}. The log must be readable and writable."
+            ) from None
+        self._mutex = threading.Lock()
+        self._idle: list[sqlite3.Connection] = []
+        self._borrowed = 0
+        self.files: OpenFiles | None = None
+        """Set while the pool has a connection."""
+        self.users = 0
+        self.own()
+
+    def is_for(self, path: Path) -> bool:
+        """Return whether the pool's file is at ``path``."""
+        return os.path.samestat(os.fstat(self._descriptor), path.stat())
+
+    def read_header(self) -> bytes:
+        """Return SQLite's header, without the recovery that a connection would perform."""
+        return os.pread(self._descriptor, _HEADER_BYTES, 0)
+
+    @contextmanager
+    def borrow(self) -> Iterator[sqlite3.Connection]:
+        """Yield a connection, and roll back what it has not committed. Any thread may call this."""
+        with self._mutex:
+            db = self._idle.pop() if self._idle else self._connect()
+            self._borrowed += 1
+        try:
+            yield db
+        finally:
+            db.rollback()
+            with self._mutex:
+                self._idle.append(db)
+                self._borrowed -= 1
+            if is_loading_in_uwsgi():  # it forks without calling Python's hooks
+                self.disconnect()
+
+    def _connect(self) -> sqlite3.Connection:
+        if not self.is_for(self._path):
+            raise StorageError(f"{self._path} was replaced while it was open. Restart the process.")
+        db = connect(self._path)
+        if self.files is not None:
+            return db
+        try:
+            _open_wal(db, self._path)
+        except BaseException:
+            db.close()
+            raise
+        self.files = OpenFiles(self._path, is_sole=True)
+        return db
+
+    def disconnect(self) -> None:
+        """Close all connections, unless one is in use."""
+        with self._mutex:
+            if self.files is None or self._borrowed:
+                return
+            while len(self._idle) > 1:
+                self._idle.pop().close()
+            self.files.close(self._idle.pop())
+            self.files = None
+
+    def close(self) -> None:
+        """Close the connections and the file."""
+        self.disconnect()
+        os.close(self._descriptor)
+
+    def leave_to_parent(self) -> None:
+        """Give up the locks that a forked child has inherited."""
+        if self.files is not None:
+            self.files.leave()
+
+
+class _Pools:
+    """The pools of this process."""
+
+    def __init__(self) -> None:
+        self._pools: list[ConnectionPool] = []
+        self.reset_locks()
+
+    def reset_locks(self) -> None:
+        """Create the locks. A forked child needs new ones, because it has no thread to release them."""
+        self._changing = threading.Lock()
+        self._forking = threading.RLock()  # two greenlets of one thread may fork at once
+        self._uses: list[None] = []
+        """One item for each running ``in_use`` block. Appending and popping are atomic."""
+
+    def acquire(self, path: Path) -> ConnectionPool:
+        """Return the pool of an existing file. Pass it to ``release`` afterwards.
+
+        Raises:
+            ConfigurationError: The file is not accessible, or connections to it were inherited.
+        """
+        with self._changing:
+            matches = [pool for pool in self._pools if pool.is_for(path)]
+            if any(pool.is_inherited and pool.files for pool in matches):
+                raise ConfigurationError(
+                    f"Cannot open {path}, because this process was forked while its parent was "
+                    "using the file. Restart this process, or close the log before the fork."
+                )
+            pool = next((pool for pool in matches if not pool.is_inherited), None)
+            if pool is None:
+                pool = ConnectionPool(path)
+                self._pools.append(pool)
+            pool.users += 1
+            return pool
+
+    def release(self, pool: ConnectionPool) -> None:
+        """Close a pool if it has no other user."""
+        with self._changing:
+            pool.users -= 1
+            if not pool.users:
+                self._pools.remove(pool)
+                pool.close()
+
+    @contextmanager
+    def in_use(self) -> Iterator[None]:
+        """Make other threads' forks wait until the block has ended. Do not nest it."""
+        with self._forking:
+            uses = self._uses
+            uses.append(None)
+        try:
+            yield
+        finally:
+            uses.pop()
+
+    def before_fork(self) -> None:
+        """Wait for running transactions, hold back new ones, and close all connections."""
+        self._forking.acquire()
+        deadline_s = time.monotonic() + _FORK_WAIT_S
+        while self._uses and time.monotonic() < deadline_s:
+            time.sleep(0.001)
+        for pool in list(self._pools):
+            if not pool.is_inherited:
+                pool.disconnect()
+
+    def after_fork(self) -> None:
+        """Let the parent's transactions continue."""
+        self._forking.release()
+
+
+POOLS: Final = _Pools()
+on_fork(POOLS.reset_locks)
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(before=POOLS.before_fork, after_in_parent=POOLS.after_fork)
