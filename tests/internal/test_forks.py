@@ -22,6 +22,7 @@ from landed.log.client.embedded import EmbeddedLog
 from landed.log.ids import AggregateKey
 from landed.log.limits import Limits
 from landed.log.storage.sqlite import SqliteStore, open_sqlite
+from landed.log.storage.sqlite.file import raise_restore_epoch
 from tests.support.databases import AppDb, on_sqlite
 from tests.support.transactions import transact
 
@@ -139,9 +140,7 @@ def test_the_log_file_lock_is_released_when_its_owner_is_killed_even_if_a_forked
     os.kill(owner, signal.SIGKILL)
     os.waitpid(owner, 0)
     try:
-        store = SqliteStore(path, limits=Limits())
-        store.open()
-        store.close()
+        assert raise_restore_epoch(path) == 1  # needs the file alone
     finally:
         os.kill(child, signal.SIGKILL)
         os.close(own)

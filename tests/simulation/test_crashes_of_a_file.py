@@ -83,16 +83,12 @@ def commit_watched(path: Path) -> tuple[Statements, DiskImage]:
         fill(log)
     with watched(path) as images:
         log = LogFile(path)
-        for number in (*range(4), 9):  # what the rules must know is looked up before the commit
-            log.highest_seq(key(number), A)
-            log.highest_seq(key(number), B)
-            log.head(key(number))
         images.clear()
         change_everything(log)
         after = read_image(path)
         log.close()
     ends = [at for at, (word, _) in enumerate(images) if word == "COMMIT"]
-    return images[: ends[0] + 1], after
+    return [image for image in images[: ends[0] + 1] if image[0] != "SELECT"], after
 
 
 def test_a_sqlite_log_crash_at_any_statement_before_commit_stores_none_of_the_batched_writes(

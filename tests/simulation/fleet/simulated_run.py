@@ -1,4 +1,4 @@
-"""One simulated run: the real server, pools, loops and projections, and callers that retry.
+"""One simulated run: a server on the real engine, pools, loops and projections, and callers that retry.
 
 It has three parts. First callers call while faults happen. Then the faults end, and what is still
 on its way arrives. Last, every request is made once more without faults, because that is the
@@ -13,7 +13,6 @@ from typing import Final
 from uuid import UUID
 
 from demo.banking.domain import Deposit
-from landed._internal.errors import StorageError
 from landed._internal.instrumentation import ignore_event
 from landed.log.client.embedded import EmbeddedLog
 from landed.log.errors import AggregateMissingError
@@ -54,7 +53,11 @@ class SimulatedRun:
         """The part with faults is over."""
         self._disk = Disk(plan.engine, plan.limits, rng=sim_loop().stream("disk"))
         self._server = RestartingServer(
-            self._disk, history, sim_loop().stream("server"), down_s=plan.down_s
+            self._disk,
+            history,
+            sim_loop().stream("server"),
+            down_s=plan.down_s,
+            commit_s=plan.commit_s,
         )
 
     async def run(self) -> None:
@@ -65,7 +68,7 @@ class SimulatedRun:
             await self._server.start()
             shared = self._shared_views()
             self._replicas = [
-                SimulatedReplica(f"replica-{n + 1}", plan, history, ADDRESS, shared=shared)
+                SimulatedReplica(f"replica-{n + 1}", plan, history, self._server, shared=shared)
                 for n in range(plan.replicas)
             ]
             await self._run_with_faults()
@@ -124,7 +127,7 @@ class SimulatedRun:
                     others.create_task(run_foreign_writer(self._plan, self._history, ADDRESS))
             if self._plan.writer_keys:
                 with on_host(WRITER):
-                    others.create_task(run_random_writers(self._plan, self._history, ADDRESS))
+                    others.create_task(run_random_writers(self._plan, self._history, self._server))
             async with asyncio.TaskGroup() as callers:
                 for number, requests in enumerate(self._plan.callers):
                     rng = sim_loop().stream(f"caller/{number}")
@@ -228,7 +231,7 @@ class SimulatedRun:
             case "reset_host":
                 sim_loop().network.reset_host(host)
             case "fail_flush":
-                self._fail_flush(StorageError("injected failure"))
+                self._fail_flush()
             case "slow_flush":
                 self._slow_flushes(rng.choice((0.0, self._plan.policy.attempt_timeout_s)))
             case "crash_server":
@@ -244,9 +247,9 @@ class SimulatedRun:
         sim_loop().resume(host)
         self._history.note(host, "host.resumed")
 
-    def _fail_flush(self, error: StorageError) -> None:
+    def _fail_flush(self) -> None:
         if self._server.gate is not None:
-            self._server.gate.fails_next = error
+            self._server.gate.fails_next = True
 
     def _slow_flushes(self, span_s: float) -> None:
         if self._server.gate is not None:

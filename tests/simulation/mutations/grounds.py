@@ -61,11 +61,16 @@ def _beside_a_foreign_writer(seed: int) -> RunPlan:
 
 
 def _on_one_slow_aggregate(seed: int) -> RunPlan:
-    """Both random writers at one aggregate, while flushes take long: their changes meet in flight."""
+    """Both random writers at one aggregate, so that their changes share slow commits, which often fail."""
     plan = _two_replicas(seed)
-    faults = replace(plan.faults, executor_s=(0.05, 0.2))
     return replace(
-        plan, writer_keys=plan.writer_keys[:1], operations_max=30, pause_s=0.05, faults=faults
+        plan,
+        writer_keys=plan.writer_keys[:1],
+        operations_max=30,
+        pause_s=0.05,
+        commit_s=0.2,
+        disturbances=("fail_flush",),
+        disturb_every_s=0.3,
     )
 
 

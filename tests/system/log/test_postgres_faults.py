@@ -39,6 +39,7 @@ from landed.log.postgres import settings as checks
 from landed.log.storage.interface import submit_all, submit_request
 from landed.log.storage.postgres import PostgresEngine, open_postgres, sessions
 from tests.log.conformance.suite.trial import expect, key, part, write
+from tests.support.commit_gate import PostgresGate
 from tests.support.faulty_proxy import FaultyProxy, Link
 from tests.support.logs_on_postgres import LogDatabase, dsn, look_into
 
@@ -635,13 +636,14 @@ async def test_the_postgres_log_holds_at_most_300_advisory_locks_while_writing_6
         "WHERE locktype = 'advisory' AND datname = current_database()"
     )
     async with opened(url) as engine, opened(url, lock_wait_s=0.05) as other:
-        engine.gate.hold()
+        gate = PostgresGate(engine)
+        gate.hold()
         writing = asyncio.ensure_future(submit_all(engine, writes))
         await until(lambda: asyncio.to_thread(lambda: engine._uncommitted is not None))
         assert 0 < query_server(url, held) <= 300
         assert await submit_request(other, write(keys[0], 2)) == Busy(), (
             "the aggregates are still locked"
         )
-        engine.gate.release()
+        gate.release()
         assert {type(response) for response in await writing} == {Appended}
         assert await submit_request(other, write(keys[0], 2)) == Appended((2,))

@@ -13,13 +13,13 @@ import psycopg
 import pytest
 
 from landed._internal.clock import SystemClock
-from landed._internal.errors import StorageError
 from landed.log.limits import Limits
 from landed.log.model import Appended, Busy, FeedEntry, FeedPage, FeedRead, SequenceTaken, Unknown
 from landed.log.storage.interface import submit_request
 from landed.log.storage.postgres import PostgresEngine, open_postgres
 from landed.log.storage.postgres.schema import MARGIN, ORDINAL_BITS
 from tests.log.conformance.suite.trial import expect, key, write
+from tests.support.commit_gate import PostgresGate
 from tests.support.logs_on_postgres import LogDatabase, dsn, look_into
 from tests.support.postgres import Cluster, cluster
 
@@ -67,7 +67,8 @@ async def test_the_feed_waits_for_an_earlier_open_write_and_delivers_each_entry_
     async with opened(url) as slow, opened(url) as fast, opened(url) as watcher:
         await submit_request(fast, write(key(9), 1))
         cursor = fast.position
-        slow.gate.hold()
+        gate = PostgresGate(slow)
+        gate.hold()
         held = submit_request(slow, write(key(1), 1))
         await until(lambda: asyncio.to_thread(lambda: open_writers(url) == 1))
         assert await submit_request(fast, write(key(2), 1)) == Appended((1,))
@@ -78,7 +79,7 @@ async def test_the_feed_waits_for_an_earlier_open_write_and_delivers_each_entry_
             assert await fed(watcher, cursor) == (), "an open transaction may still come before it"
             polls += 1
             await asyncio.sleep(0.02)
-        slow.gate.release()
+        gate.release()
         assert await held == Appended((1,))
         entries = list(await fed(watcher, cursor))
         assert [entry.key for entry in entries] == [key(1), key(2)]
@@ -96,14 +97,15 @@ async def test_a_rolled_back_write_neither_appears_in_the_feed_nor_blocks_later_
 ) -> None:
     url = postgres_place.new_log()
     async with opened(url) as failing, opened(url) as other:
-        failing.gate.hold()
-        failing.gate.fails_next = StorageError("made to fail")
+        gate = PostgresGate(failing)
+        gate.hold()
+        gate.fails_next = True
         lost = submit_request(failing, write(key(1), 1))
         await until(lambda: asyncio.to_thread(lambda: open_writers(url) == 1))
         await submit_request(other, write(key(2), 1))
         assert await fed(other, 0) == ()
         waiting = submit_request(other, FeedRead(0, wait_ms=30_000))
-        failing.gate.release()
+        gate.release()
         expect(Unknown, await lost)
         assert [e.key for e in expect(FeedPage, await waiting).entries] == [key(2)]
         assert await submit_request(failing, write(key(1), 1)) == Appended((1,))

@@ -20,10 +20,10 @@ import pytest
 from landed._internal.clock import Clock
 from landed.log.limits import Limits
 from landed.log.projections.base import Projection
+from landed.log.storage.interface import Engine
 from landed.log.storage.postgres import open_postgres
 from landed.log.storage.sqlite import open_sqlite
 from tests.log.commands.scenarios.fleet import Fleet, Replica, Stage, in_memory, on_memory
-from tests.log.conformance.suite.trial import ControlledEngine
 from tests.support.logs_on_postgres import LogDatabase, dsn
 from tests.support.shared_state import shared_states  # noqa: F401  # a fixture
 
@@ -57,14 +57,14 @@ def engine(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch, tmp_
     if name == "sqlite":
         numbers = count(1)
 
-        async def opener(limits: Limits, clock: Clock) -> ControlledEngine:
+        async def opener(limits: Limits, clock: Clock) -> Engine:
             path = tmp_path / f"log{next(numbers)}.sqlite"
             return await open_sqlite(path, limits=limits, clock=clock)
 
     elif name == "postgres":
         place: LogDatabase = request.getfixturevalue("postgres_place")
 
-        async def opener(limits: Limits, clock: Clock) -> ControlledEngine:
+        async def opener(limits: Limits, clock: Clock) -> Engine:
             return await open_postgres(dsn(place.new_log()), limits=limits, clock=clock)
 
     monkeypatch.setattr(Stage, "open_queue", staticmethod(opener))

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import pytest
+
 from landed.log import RetryPolicy
 from landed.log.commands.models import Applied, ResponseSource, Unavailable, Unresolved
 from landed.log.errors import BusyError, ConnectFailedError, ReadTimeoutError
 from tests.log.commands.scenarios.faulty import DelayApply, LoseRequest, LoseResponse, Respond
 from tests.log.commands.scenarios.fleet import X, done, fleet, key, until
+from tests.support.commit_gate import SqliteGate
 
 PATIENT = RetryPolicy(attempts_max=9)
 
@@ -73,13 +76,14 @@ async def test_a_command_whose_last_attempt_loses_its_response_finds_its_event_i
         assert outcome.source is ResponseSource.ORIGINAL
 
 
+@pytest.mark.parametrize("engine", ["memory"], indirect=True)
 async def test_a_command_succeeds_with_one_event_if_its_timed_out_write_commits_after_a_delay() -> (
     None
 ):
     async with fleet(1, policy=PATIENT) as it:
         (a,) = it.replicas
         await a.loop.read_state(a.key_of(X))
-        it.queue.gate.slow_s = 0.3
+        SqliteGate(it.queue, rejects_early=True).slow_s = 0.3
         a.log.on_write(DelayApply(0.0))
         outcome = done(await a.deposit(X, 50, key("K1")))
         assert outcome.source is ResponseSource.ORIGINAL

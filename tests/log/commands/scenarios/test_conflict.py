@@ -18,6 +18,7 @@ from landed.log.errors import BusyError, VersionConflictError
 from landed.log.ids import EventId
 from tests.log.commands.scenarios.faulty import DelayApply, Respond
 from tests.log.commands.scenarios.fleet import X, done, fleet, key, until
+from tests.support.commit_gate import SqliteGate
 
 PATIENT = RetryPolicy(attempts_max=9)
 
@@ -52,15 +53,17 @@ async def test_a_version_conflict_with_another_replica_is_retried_with_a_new_cli
         assert a.owner_queries() == []
 
 
+@pytest.mark.parametrize("engine", ["memory"], indirect=True)
 async def test_a_version_conflict_after_a_write_timeout_does_not_duplicate_the_deposit() -> None:
     async with fleet(1, policy=PATIENT) as it:
         (a,) = it.replicas
         await a.loop.read_state(account_key(X))
-        it.queue.gate.hold()
+        gate = SqliteGate(it.queue, rejects_early=True)
+        gate.hold()
         a.log.on_write(DelayApply(0.0))
         request = a.start_deposit(X, 50, key("K1"))
         await until(lambda: len(a.log.writes) >= 3)
-        it.queue.gate.release()
+        gate.release()
         outcome = done(await request)
         assert outcome.source is ResponseSource.ORIGINAL
         assert len(a.log.writes) >= 3

@@ -27,9 +27,10 @@ async def a_failed_commit_changes_nothing_and_uses_up_no_version_or_client_seque
     before = await trial.details(key())
     trial.hold()
     failed = [trial.ask(write(key(), 2, value=b"lost")), trial.ask(write(key(2), 1))]
-    assert await trial.ask(write(key(2), 1)) == SequenceInFlight(key(2), 1, 1), "both are accepted"
+    duplicate = trial.ask(write(key(2), 1))
     trial.fail_next()
     trial.release()
+    assert await duplicate == SequenceInFlight(key(2), 1, 1), "both were accepted"
     for response in failed:
         expect(Unknown, await response)
     assert await trial.details(key()) == before

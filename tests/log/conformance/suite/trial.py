@@ -4,10 +4,9 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable
-from typing import Any, Final, Protocol, TypeVar
+from typing import Any, Final, TypeVar
 from uuid import UUID
 
-from landed._internal.errors import StorageError
 from landed.log.ids import AggregateKey, ClientId, UserId
 from landed.log.limits import Limits
 from landed.log.model import (
@@ -33,25 +32,16 @@ from landed.log.model import (
     Trimmed,
     Write,
 )
-from landed.log.storage.group_commit.scheduling import FlushGate
 from landed.log.storage.interface import Engine, submit_all, submit_request
+from landed.log.storage.sqlite.engine import SqliteEngine
+from tests.support.commit_gate import PostgresGate, SqliteGate
 
 A: Final = ClientId(UUID(int=0xA))
 B: Final = ClientId(UUID(int=0xB))
 C: Final = ClientId(UUID(int=0xC))
 
 
-class ControlledEngine(Engine, Protocol):
-    """An engine with what the controls pull."""
-
-    @property
-    def gate(self) -> FlushGate: ...
-
-    async def reclaim(self) -> int:
-        """Drop a slice of what is dead; returns how many batches."""
-
-
-Opener = Callable[[Limits], Awaitable[ControlledEngine]]
+Opener = Callable[[Limits], Awaitable[Engine]]
 """Open the log on trial; called again after a close, it must open the same data."""
 
 _Response = TypeVar("_Response", bound=LogResponse)
@@ -63,10 +53,13 @@ class EngineUnderTest:
     def __init__(self, opener: Opener, limits: Limits) -> None:
         self._opener = opener
         self.limits = limits
-        self.engine: ControlledEngine
+        self.engine: Engine
 
-    async def start(self) -> None:
-        self.engine = await self._opener(self.limits)
+    async def start(self, limits: Limits | None = None) -> None:
+        engine = self.engine = await self._opener(limits or self.limits)
+        self._gate = (
+            SqliteGate(engine) if isinstance(engine, SqliteEngine) else PostgresGate(engine)
+        )
 
     async def close(self) -> None:
         """Close the engine; its data stays."""
@@ -77,19 +70,19 @@ class EngineUnderTest:
     async def restart(self, limits: Limits | None = None) -> None:
         """Close and open again, possibly with other limits."""
         await self.engine.close()
-        self.engine = await self._opener(limits or self.limits)
+        await self.start(limits)
 
     def hold(self) -> None:
         """Keep what is accepted from now on in flight."""
-        self.engine.gate.hold()
+        self._gate.hold()
 
     def release(self) -> None:
         """Let it go to the disk."""
-        self.engine.gate.release()
+        self._gate.release()
 
     def fail_next(self) -> None:
         """Make the next flush fail, with nothing stored."""
-        self.engine.gate.fails_next = StorageError("made to fail")
+        self._gate.fails_next = True
 
     async def reclaim(self) -> None:
         """Drop everything dead."""

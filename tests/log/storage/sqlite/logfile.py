@@ -1,26 +1,24 @@
-"""A log file driven by the rules alone: validated, staged and committed without a writer."""
+"""A log file that tests write to without an engine or an event loop."""
 
 from __future__ import annotations
 
 import sqlite3
 from collections.abc import Iterable, Iterator
 from contextlib import closing, contextmanager
-from dataclasses import replace
 from pathlib import Path
 from uuid import UUID
 
+from landed._internal.clock import ServerTime, WallMs
 from landed.log.ids import AggregateKey, ClientId
 from landed.log.limits import Limits
 from landed.log.model import (
     ANY,
-    NEVER,
     Batch,
     Delete,
     DeletePart,
     Event,
     FeedEntry,
     FeedRead,
-    Head,
     Mutation,
     Page,
     Part,
@@ -29,10 +27,10 @@ from landed.log.model import (
     Trim,
     Write,
 )
-from landed.log.model.validation import validate_delete, validate_trim, validate_write
-from landed.log.storage.group_commit.uncommitted import CommitGroup
-from landed.log.storage.interface import AggregateState
+from landed.log.storage.scheduling import WaitingChange
 from landed.log.storage.sqlite import SqliteStore
+from landed.log.storage.transaction import ResponseTiming
+from tests.support.manual_clock import ManualClock
 
 A = ClientId(UUID(int=0xA))
 B = ClientId(UUID(int=0xB))
@@ -50,66 +48,27 @@ def event(seq: int, value: bytes = b"value") -> Event:
 
 
 class LogFile:
-    """One open store, with the uncommitted state that a writer would keep."""
+    """One open store."""
 
     def __init__(self, path: Path, **settings: object) -> None:
         self.path = path
-        self.store = SqliteStore(path, limits=replace(Limits(), **settings))
-        self.position, self.last_ms = self.store.open()
-        self.now_ms = max(NOW_MS, self.last_ms)
-        self._heads: dict[AggregateKey, Head] = {}
-        self._sequences: dict[tuple[AggregateKey, ClientId], int] = {}
-        self._states: dict[AggregateKey, AggregateState] = {}
+        self._limits = Limits(client_seq_jump_max=0, **settings)
+        self.store = SqliteStore(path, limits=self._limits)
+        self.store.open()
+        self._time = ServerTime(ManualClock(NOW_MS), not_below=WallMs(0))
 
-    # --- the uncommitted state, for the rules
+    @property
+    def position(self) -> int:
+        return self.store.find_newest()[0]
 
-    def head(self, key: AggregateKey) -> Head:
-        if key not in self._heads:
-            self._heads[key] = self.store.load([key], []).heads.get(key, NEVER)
-        return self._heads[key]
-
-    def highest_seq(self, key: AggregateKey, client_id: ClientId) -> int:
-        pair = (key, client_id)
-        if pair not in self._sequences:
-            self._sequences[pair] = self.store.load([], [pair]).sequences.get(pair, 0)
-        return self._sequences[pair]
-
-    def in_flight(self, key: AggregateKey, client_id: ClientId) -> None:
-        return None
-
-    # --- changes, a group each
-
-    def stage(self, group: CommitGroup, change: Mutation) -> None:
-        self.now_ms += 1
-        now_ms = self.now_ms
-        if isinstance(change, Write):
-            steps = validate_write(change, self, now_ms=now_ms, seq_jump_max=0)
-            assert isinstance(steps, tuple)
-            states = [
-                self._states.setdefault(step.key, AggregateState(step.key, NEVER)) for step in steps
-            ]
-            self.position = group.add_write(change, steps, states, self.position)
-        else:
-            steps = (
-                validate_trim(change, self, now_ms=now_ms)
-                if isinstance(change, Trim)
-                else validate_delete(change, self, now_ms=now_ms)
-            )
-            assert isinstance(steps, tuple)
-            states = [
-                self._states.setdefault(step.key, AggregateState(step.key, NEVER)) for step in steps
-            ]
-            self.position = group.add_other(change, steps, states, self.position)
-        for step in steps:
-            self._heads[step.key] = step.head
-            pair = (step.key, change.client_id)
-            self._sequences[pair] = max(self.highest_seq(*pair), step.highest_seq)
+    # --- changes, a transaction each
 
     def commit(self, *changes: Mutation) -> None:
-        group = CommitGroup()
-        for change in changes:
-            self.stage(group, change)
-        self.store.commit(group.staged)
+        arrivals = [WaitingChange(change, lambda _: None) for change in changes]
+        with self.store.begin() as transaction:
+            results, group = transaction.validate(arrivals, time=self._time, limits=self._limits)
+            assert {result.timing for result in results} == {ResponseTiming.ACCEPTED}
+            self.store.commit(transaction, group.staged)
 
     def write(
         self,
@@ -150,9 +109,9 @@ class LogFile:
     # --- queries
 
     def page(self, key: AggregateKey, filters: ReadFilters | None = None, **more: int) -> Page:
-        head = self.head(key)
+        head = self.store.find_head(key)
         filters = filters or ReadFilters(head.first_version)
-        result = self.store.read(Read(key, filters), head, more.get("budget", BUDGET))
+        result = self.store.read(Read(key, filters), more.get("budget", BUDGET))
         assert isinstance(result, Page), result
         return result
 
@@ -170,8 +129,8 @@ class LogFile:
         return page.entries
 
     def stored_highest_seq(self, key: AggregateKey, client_id: ClientId = A) -> int:
-        """What a cold start would know."""
-        return self.store.load([], [(key, client_id)]).sequences.get((key, client_id), 0)
+        with self.store.begin() as transaction:
+            return transaction.load([key], [(key, client_id)]).sequences.get((key, client_id), 0)
 
     def close(self) -> None:
         self.store.close()

@@ -9,7 +9,7 @@ import pytest
 
 from landed._internal.clock import ServerTime, WallMs
 from landed._internal.errors import StorageError
-from landed.log.storage.sqlite import file as sqlite_file
+from landed.log.storage.sqlite import connections as sqlite_connections
 from tests.log.storage.sqlite.logfile import LogFile, key, opened, raw
 from tests.support.manual_clock import ManualClock
 
@@ -22,7 +22,7 @@ def path(tmp_path: Path) -> Path:
 
 
 def connections(log: LogFile) -> list[sqlite3.Connection]:
-    return [log.store._file._writer, *log.store._file._idle]
+    return log.store._file._pool._idle
 
 
 def test_every_pooled_connection_uses_full_synchronous_mode(path: Path) -> None:
@@ -36,7 +36,7 @@ def test_every_pooled_connection_uses_full_synchronous_mode(path: Path) -> None:
 
         with ThreadPoolExecutor(4) as pool:
             list(pool.map(read, range(4)))
-        assert len(connections(log)) == 5
+        assert len(connections(log)) == 4
         for connection in connections(log):
             assert connection.execute("PRAGMA synchronous").fetchone()[0] >= FULL
             assert connection.execute("PRAGMA fullfsync").fetchone() == (1,)
@@ -45,8 +45,8 @@ def test_every_pooled_connection_uses_full_synchronous_mode(path: Path) -> None:
 
 
 def test_a_lock_timeout_writes_nothing_and_the_next_write_commits(path: Path, monkeypatch) -> None:
+    monkeypatch.setattr(sqlite_connections, "BUSY_TIMEOUT_MS", 1)
     with opened(path) as log, raw(path) as foreign:
-        monkeypatch.setattr(sqlite_file, "BUSY_TIMEOUT_MS", 1)
         foreign.execute("BEGIN IMMEDIATE")
         with pytest.raises(StorageError, match="Nothing was written") as caught:
             log.write(key(1), 1)

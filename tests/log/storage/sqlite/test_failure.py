@@ -33,7 +33,6 @@ def fill_up(log: LogFile) -> int:
     """Write until a write is rejected. Return the highest committed sequence."""
     seq = 0
     while True:
-        before = log.position
         failure: StorageError | None = None
         try:
             log.fill(key(1), key(2), seqs=[seq + 1], value=bytes(50_000))
@@ -44,9 +43,6 @@ def fill_up(log: LogFile) -> int:
         seq += 1
     assert failure.is_outcome_known
     assert "the disk is full. Nothing was written. Free some space" in str(failure)
-    log.position = before
-    log._heads.clear()
-    log._sequences.clear()
     return seq
 
 

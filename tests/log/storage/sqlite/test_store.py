@@ -7,10 +7,7 @@ import pytest
 
 from landed.log.ids import ClientId
 from landed.log.model import (
-    AggregateMissing,
-    BelowFirstVersion,
     FeedRead,
-    Read,
     ReadFilters,
 )
 from tests.log.storage.sqlite.logfile import (
@@ -32,13 +29,14 @@ def path(tmp_path: Path) -> Path:
 
 
 def test_the_cost_of_a_lookup_and_a_read_does_not_grow_with_the_log(path: Path) -> None:
-    """Log rules I17 and I18: the instructions SQLite runs are counted, not the time."""
+    """The instructions SQLite runs are counted, not the time."""
 
     def steps(log: LogFile) -> int:
         ticks: list[None] = []
         with log.store._file.reading() as connection:
             connection.set_progress_handler(lambda: ticks.append(None), 1)
-        log.store.load([key(1)], [(key(1), A), (key(1), B), (key(1), ClientId(UUID(int=0xC)))])
+        for client in A, B, ClientId(UUID(int=0xC)):
+            log.stored_highest_seq(key(1), client)
         assert len(log.page(key(1), ReadFilters(3, 7)).batches) == 5
         assert len(log.store.feed(FeedRead(3, limit=5), BUDGET).entries) == 5
         connection.set_progress_handler(None, 1)
@@ -70,19 +68,3 @@ def test_a_read_that_matches_nothing_returns_an_empty_page_and_a_cursor_at_the_s
             cursor = page.next_version
             cursors.append(cursor)
         assert [101, 201, None] == cursors
-
-
-def test_a_read_that_races_with_a_trim_or_delete_is_rejected_and_not_truncated(path: Path) -> None:
-    with opened(path) as log:
-        log.fill(key(1), key(2), key(3), seqs=range(1, 11))
-        heads = {number: log.head(key(number)) for number in (1, 2, 3)}
-        log.trim(key(1), 6)
-        log.delete(key(2))
-        log.delete(key(3))
-        log.write(key(3), 11)
-        results = [log.store.read(Read(key(at)), head, BUDGET) for at, head in heads.items()]
-        assert [
-            BelowFirstVersion(1, 6),
-            AggregateMissing(key(2)),
-            AggregateMissing(key(3)),
-        ] == results

@@ -34,6 +34,7 @@ from landed.log.model import (
 )
 from landed.log.model.requests import keys_of
 from tests.simulation.fleet.actors.recording import WatchedLog
+from tests.simulation.fleet.actors.server_restarts import ADDRESS, RestartingServer
 from tests.simulation.fleet.history import History, WriterOperation
 from tests.simulation.fleet.plan import RunPlan
 from tests.support.simulated.event_loop import sim_loop
@@ -65,14 +66,14 @@ class _Kept(NamedTuple):
     writes: list[Write]
 
 
-async def run_random_writers(plan: RunPlan, history: History, address: str) -> None:
+async def run_random_writers(plan: RunPlan, history: History, server: RestartingServer) -> None:
     """Run the random writers of a plan until every operation is done. Call it on their host."""
     is_over = asyncio.Event()
     async with asyncio.TaskGroup() as tasks:
-        reader = tasks.create_task(_keep_reading(plan, history, address, is_over))
+        reader = tasks.create_task(_keep_reading(plan, history, server, is_over))
         async with asyncio.TaskGroup() as writers:
             for number, client_id in enumerate(CLIENTS, start=1):
-                writers.create_task(_run_writer(plan, history, address, number, client_id))
+                writers.create_task(_run_writer(plan, history, ADDRESS, number, client_id))
         is_over.set()
         await reader
 
@@ -184,11 +185,11 @@ def _draw_part(key: AggregateKey, kept: _Kept, rng: Random) -> Part:
 
 
 async def _keep_reading(
-    plan: RunPlan, history: History, address: str, is_over: asyncio.Event
+    plan: RunPlan, history: History, server: RestartingServer, is_over: asyncio.Event
 ) -> None:
     """Read the writers' aggregates and accounts all the time, so that caches miss."""
     rng = sim_loop().stream("visitor")
-    pool = Pool(PoolOptions(addresses=(address,)), jitter=rng, on_event=history.noter("reader"))
+    pool = Pool(PoolOptions(addresses=(ADDRESS,)), jitter=rng, on_event=history.noter("reader"))
     keys = (*plan.writer_keys, *plan.writer_keys, *plan.keys)
     after = 0
     try:
@@ -206,7 +207,9 @@ async def _keep_reading(
                     await pool.details(key, timeout_s=_RESPONSE_TIMEOUT_S)
                 else:
                     after = (
-                        await pool.feed(FeedRead(after), timeout_s=_RESPONSE_TIMEOUT_S)
+                        await server.open_directly().feed(
+                            FeedRead(after), timeout_s=_RESPONSE_TIMEOUT_S
+                        )
                     ).next_after
             except LandedError:
                 continue

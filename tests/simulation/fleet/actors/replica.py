@@ -19,6 +19,7 @@ from landed.log.projections.base import Projection
 from tests.simulation.fleet.actors.cancellation import CancelledAtStep
 from tests.simulation.fleet.actors.checked_projection import CheckedProjection
 from tests.simulation.fleet.actors.recording import CALL, WatchedLog
+from tests.simulation.fleet.actors.server_restarts import ADDRESS, RestartingServer
 from tests.simulation.fleet.actors.slow_projection import SlowProjection
 from tests.simulation.fleet.history import CallerRequest, History, RecordedCall
 from tests.simulation.fleet.plan import RunPlan
@@ -38,7 +39,7 @@ class SimulatedReplica:
         name: str,
         plan: RunPlan,
         history: History,
-        address: str,
+        server: RestartingServer,
         *,
         shared: Projection[int] | None = None,
     ) -> None:
@@ -47,7 +48,7 @@ class SimulatedReplica:
         self._shared = shared
         self._plan = plan
         self._history = history
-        self._address = address
+        self._server = server
         self._tasks: dict[asyncio.Task[CommandOutcome[AccountResponse, int] | None], None] = {}
         self._is_down = False
         self._starts = 0
@@ -59,7 +60,7 @@ class SimulatedReplica:
         rng = sim_loop().stream(f"{self.name}/{self._starts}")
         with on_host(self.name):
             options = PoolOptions(
-                addresses=(self._address,),
+                addresses=(ADDRESS,),
                 pipeline_depth=plan.pipeline_depth,
                 max_connections=plan.connections_max,
                 busy_retries=plan.busy_retries,
@@ -74,7 +75,7 @@ class SimulatedReplica:
                 self._history,
                 self.name,
                 behind=self._behind,
-                has_identity=plan.has_log_identity,
+                open_directly=self._server.open_directly if plan.has_log_identity else None,
             ),
             identity=ServiceIdentity.from_config(self._history.service),
             projection=self._projection(rng),

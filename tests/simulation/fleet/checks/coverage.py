@@ -64,7 +64,6 @@ _OF_ENTRIES: Final[dict[str, tuple[str, dict[object, str]]]] = {
         },
     ),
     "replica.killed": ("", {_ALWAYS: "replica restarted"}),
-    "writer.reclaimed": ("", {_ALWAYS: "dead batches reclaimed"}),
     "engine.busy": ("", {_ALWAYS: "server busy"}),
     "engine.doubtful": ("", {_ALWAYS: "committed write reported as unknown"}),
     "caller.unheard": ("", {_ALWAYS: "response not received"}),
