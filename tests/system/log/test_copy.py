@@ -194,7 +194,7 @@ def test_log_copy_rejects_a_source_that_is_in_use_or_corrupt(new_log, capsys):
     with opened_file(path_of(source)):
         code, _, err = copy(capsys, source, target)
     assert code == 1
-    assert "stop that process first" in err
+    assert "stop every process" in err
     with raw(path_of(source)) as file:
         file.execute("UPDATE entries SET server_ms = server_ms + 1 WHERE position = 100")
     code, _, err = copy(capsys, source, target)
