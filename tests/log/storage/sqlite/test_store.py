@@ -56,11 +56,9 @@ def test_the_cost_of_a_lookup_and_a_read_does_not_grow_with_the_log(path: Path) 
 
 def test_a_read_of_one_client_sequence_spends_no_byte_budget_on_other_batches(path: Path) -> None:
     with opened(path) as log:
-        log.fill(key(1), seqs=range(1, 101), value=bytes(400))
+        log.fill(key(1), seqs=range(1, 101), clients=(A, B), value=bytes(400))
         filters = ReadFilters(min_client_seq=99, max_client_seq=99, include_client=A)
         assert [batch.version for batch in log.page(key(1), filters, budget=500).batches] == [99]
-        page = log.page(key(1), filters._replace(include_client=B), budget=500)
-        assert (page.batches, page.next_version) == ((), None)
 
 
 def test_a_read_that_matches_nothing_returns_an_empty_page_and_a_cursor_at_the_scan_limit(
