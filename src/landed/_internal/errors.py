@@ -141,7 +141,8 @@ class StorageRejectedError(StorageError):
 class StorageInUseError(StorageError):
     """The SQLite file is already open in another process.
 
-    To share an event log between processes, run ``landed log serve`` and connect to that server.
+    A device queue has one owner. Processes share an event log, except with Landed 0.2 or earlier, and
+    during ``landed log copy`` and ``landed log restored``.
     """
 
 
