@@ -152,7 +152,6 @@ def check(tmp_path, monkeypatch, capsys, caplog):
     monkeypatch.setattr(sys, "path", [str(tmp_path), *sys.path])
     monkeypatch.setattr(sys, "dont_write_bytecode", True)
     monkeypatch.setattr("uvicorn.run", lambda *_, **__: None)
-    monkeypatch.setattr("landed.log.cli.serve._tune_gc", lambda: None)
 
     def run(arguments, fix, *, url="sqlite:///shop.db", before="", after="", hidden=()):
         job = (
