@@ -207,6 +207,8 @@ async def on_thread(
 
 async def run_on(executor: Executor, work: Callable[[], R]) -> R:
     """Call ``work`` on an executor's thread, or on this one if Python has already stopped the executor."""
+    if is_loading_in_uwsgi():
+        return work()  # at its exit, a child would wait forever for the executor's thread
     try:
         running = asyncio.get_running_loop().run_in_executor(executor, work)
     except RuntimeError as error:

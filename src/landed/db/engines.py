@@ -45,7 +45,7 @@ from sqlalchemy.util import await_only, greenlet_spawn
 from landed._internal import blocking
 from landed._internal.config import INVALID_URL, redacted
 from landed._internal.errors import ConfigurationError, StorageError, install_hint
-from landed._internal.process import notice_fork, running_loop
+from landed._internal.process import is_loading_in_uwsgi, notice_fork, running_loop
 from landed._internal.task_errors import NotInTransactionError
 from landed.db.checks import prepare_checks
 from landed.db.connection import (
@@ -666,6 +666,9 @@ async def run_async(engine: Engine, function: Callable[[Engine], R], group: Hash
     if not isinstance(engine, _LoopEngine):
         threads = _start_threads(os.getpid(), group)
         context = contextvars.copy_context()
+        if is_loading_in_uwsgi():  # at its exit, a child would wait forever for a lasting thread
+            with ThreadPoolExecutor(1) as thread:
+                return thread.submit(context.run, function, engine).result()
         if blocking.is_blocking():
             return threads.submit(context.run, function, engine).result()
         loop = asyncio.get_running_loop()

@@ -9,6 +9,7 @@ from concurrent.futures import Executor
 from typing import Final, NamedTuple
 
 from landed._internal.instrumentation import EventCallback
+from landed._internal.process import run_on
 from landed.log.limits import EVENTS_MAX, Limits
 from landed.log.model import Mutation, TooLarge, Write
 from landed.log.protocol.codec import encode_request
@@ -89,7 +90,7 @@ class Reclaimer:
         if self._timer is not None:
             self._timer.cancel()
             self._timer = None
-        self._running = self._loop.run_in_executor(self._executor, step or self._reclaim)
+        self._running = self._loop.create_task(run_on(self._executor, step or self._reclaim))
         self._running.add_done_callback(self._finish)
 
     def _finish(self, future: asyncio.Future[int]) -> None:
