@@ -10,6 +10,10 @@ from demo.shop import HOST, app
 
 if __name__ == "__main__":
     config = uvicorn.Config(
-        require_direct_host(app), lifespan="on", log_config=None, timeout_graceful_shutdown=4
+        require_direct_host(app),
+        lifespan="on",
+        http="h11",  # httptools does not limit the size of headers
+        log_config=None,
+        timeout_graceful_shutdown=4,
     )
     Server(config, "demo shop").run([listen_on(HOST, int(sys.argv[1]))])
