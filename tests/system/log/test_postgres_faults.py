@@ -36,9 +36,9 @@ from landed.log.model import (
     Write,
 )
 from landed.log.postgres import settings as checks
-from landed.log.storage.interface import submit_all, submit_request
+from landed.log.storage.interface import submit_request
 from landed.log.storage.postgres import PostgresEngine, open_postgres, sessions
-from tests.log.conformance.suite.trial import expect, key, part, write
+from tests.log.conformance.suite.trial import expect, key, part, submit_all, write
 from tests.support.commit_gate import PostgresGate
 from tests.support.faulty_proxy import FaultyProxy, Link
 from tests.support.logs_on_postgres import LogDatabase, dsn, look_into

@@ -32,7 +32,7 @@ from landed.log.model import (
     Trimmed,
     Write,
 )
-from landed.log.storage.interface import Engine, submit_all, submit_request
+from landed.log.storage.interface import Engine, submit_request
 from landed.log.storage.sqlite.engine import SqliteEngine
 from tests.support.commit_gate import PostgresGate, SqliteGate
 
@@ -97,7 +97,7 @@ class EngineUnderTest:
 
     def submit_all(self, requests: Iterable[Request]) -> asyncio.Future[list[LogResponse]]:
         """Submit all now, in order."""
-        return submit_all(self.engine, list(requests))
+        return submit_all(self.engine, requests)
 
     async def land(self, write: Write) -> int:
         """Write what must land; returns the version of its first part."""
@@ -156,6 +156,11 @@ class EngineUnderTest:
                 return entries
             assert page.next_after > after, "a page that is not the last moves on"
             after = page.next_after
+
+
+def submit_all(engine: Engine, requests: Iterable[Request]) -> asyncio.Future[list[LogResponse]]:
+    """Submit requests now, in order, and return a future for their responses."""
+    return asyncio.gather(*[submit_request(engine, request) for request in requests])
 
 
 def key(id: int = 1, *, type: int = 2, org: int = 1) -> AggregateKey:
