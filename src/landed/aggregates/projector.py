@@ -363,6 +363,7 @@ class Projector:
         database: Database,
     ) -> None:
         self.name = projection_cursors.queue_of(definition.name)
+        self.poll_s = log.poll_s
         self.failure: str | None = None
         self._definition = definition
         self._runtime = runtime

@@ -279,6 +279,14 @@ class SharedLog:
         """Whether the log is on a Celeriant server."""
         return isinstance(self._url, str) and self._url.startswith("celeriant")
 
+    @property
+    def poll_s(self) -> float | None:
+        """The interval at which an idle worker reads the feed, or ``None`` for its usual one.
+
+        A SQLite file cannot notify another process, which should still see a command within a second.
+        """
+        return 0.5 if self.resolve_url().startswith("sqlite") else None
+
     def count_connections(self) -> int:
         """Return the most PostgreSQL connections that the log opens: one for commits, and its readers."""
         url = self.resolve_url()

@@ -270,7 +270,8 @@ class Loop(Protocol):
     """The interface of background work that a worker runs repeatedly.
 
     When the loop is idle, the worker polls it periodically. The worker also runs it when new work
-    is committed, unless the loop sets ``ignores_wakeups = True``.
+    is committed, unless the loop sets ``ignores_wakeups = True``. It can set ``poll_s`` to be polled
+    more often.
     """
 
     @property
@@ -320,6 +321,7 @@ async def run_loop(
             once per the trigger's interval.
     """
     pause_s = BACKOFF_MIN_S
+    poll_s = min(getattr(loop, "poll_s", None) or worker_run.poll_s, worker_run.poll_s)
     while not worker_run.is_stopping:
         count = 0
         wakeup = None if getattr(loop, "ignores_wakeups", False) else worker_run.loops.next
@@ -339,8 +341,8 @@ async def run_loop(
         elif trigger is not None and not trigger.is_set:
             await worker_run.sleep(trigger.interval_s, until=trigger.signal.next)
         else:
-            await worker_run.sleep(min(pause_s, worker_run.poll_s), until=wakeup)
-            pause_s = min(2 * pause_s, worker_run.poll_s)
+            await worker_run.sleep(min(pause_s, poll_s), until=wakeup)
+            pause_s = min(2 * pause_s, poll_s)
 
 
 def report_failure(on_event: EventCallback, name: str, error: BaseException) -> None:
