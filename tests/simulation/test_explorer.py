@@ -16,7 +16,7 @@ from tests.simulation.fleet.timeline import format_timeline, record_log
 pytestmark = pytest.mark.slow
 
 SEEDS = 30
-RARE = (47, 58, 199, 311, 583)
+RARE = (37, 42, 44, 47, 56, 58, 67, 72, 98, 116, 517)
 """Runs that went through what few others do."""
 MANY = 2000
 

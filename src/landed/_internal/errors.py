@@ -141,7 +141,7 @@ class StorageRejectedError(StorageError):
 class StorageInUseError(StorageError):
     """The SQLite file is already open in another process.
 
-    A device queue has one owner. Processes share an event log, except with Landed 0.2 or earlier, and
+    A device queue has one owner. Processes share an event log, except with 0.2.0rc1 or earlier, and
     during ``landed log copy`` and ``landed log restored``.
     """
 

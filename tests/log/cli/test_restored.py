@@ -10,7 +10,7 @@ def test_log_restored_increments_the_restore_epoch_and_keeps_the_rest(tmp_path, 
         log.write(key(1), 1)
         log_id = log.store.identity.log_id
         assert cli.run(["log", "restored", str(path)]) == 1
-        assert "is in use by pid" in capsys.readouterr().err
+        assert "stop every process" in capsys.readouterr().err
     assert cli.run(["log", "restored", str(path)]) == 0
     assert capsys.readouterr().out == "restore epoch: 0 -> 1\n"
     with opened(path, num_shards=4) as log:

@@ -15,6 +15,7 @@ from tests.simulation.mutations.mutation import Ground
 from tests.simulation.shop.databases import open_database
 from tests.simulation.shop.generator import generate
 from tests.simulation.shop.run import run
+from tests.support.simulated.faults import CALM
 
 
 def _two_replicas(seed: int) -> RunPlan:
@@ -35,7 +36,7 @@ def _with_power_cuts(seed: int) -> RunPlan:
 
 
 def _beside_a_foreign_writer(seed: int) -> RunPlan:
-    """Two callers with one request each on one account, lost responses, and a foreign writer.
+    """Two callers with one request each on one account, lost requests, and a foreign writer.
 
     Its sequence and event id seldom equal a contested one of the fleet's; with so few requests they do.
     """
@@ -49,7 +50,7 @@ def _beside_a_foreign_writer(seed: int) -> RunPlan:
         for request in callers
     ]
     callers = tuple((request,) for request in requests[:2])
-    faults = replace(plan.faults, lose_after=0.25, silence=0.0)
+    faults = replace(CALM, lose_before=0.15, silence=0.0)
     return replace(
         plan,
         accounts=(account,),
@@ -57,6 +58,9 @@ def _beside_a_foreign_writer(seed: int) -> RunPlan:
         has_foreign_writer=True,
         faults=faults,
         tries_max=6,
+        commit_s=0.0,
+        pause_s=0.01,
+        disturb_every_s=0.0,
     )
 
 

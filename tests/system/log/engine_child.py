@@ -30,10 +30,9 @@ from landed.log.model import (
     Trim,
     Write,
 )
-from landed.log.storage.interface import submit_request
+from landed.log.storage.interface import Engine, submit_request
 from landed.log.storage.postgres import open_postgres
 from landed.log.storage.sqlite import open_sqlite
-from tests.log.conformance.suite.trial import ControlledEngine
 from tests.support.logs_on_postgres import dsn
 
 WRITERS = 24
@@ -74,7 +73,7 @@ def tell(*words: object) -> None:
     os.write(1, (" ".join(str(word) for word in words) + "\n").encode())
 
 
-async def settle(engine: ControlledEngine, writer: int, acknowledged: int, attempted: int) -> int:
+async def settle(engine: Engine, writer: int, acknowledged: int, attempted: int) -> int:
     """After a restart: the last acknowledged is taken, and the first that is not taken lands."""
     if acknowledged:
         response = await submit_request(engine, write(writer, acknowledged))
@@ -89,9 +88,7 @@ async def settle(engine: ControlledEngine, writer: int, acknowledged: int, attem
     raise AssertionError("the sequence after the last one attempted did not land")
 
 
-async def run_writer(
-    engine: ControlledEngine, writer: int, acknowledged: int, attempted: int
-) -> None:
+async def run_writer(engine: Engine, writer: int, acknowledged: int, attempted: int) -> None:
     seq = await settle(engine, writer, acknowledged, attempted)
 
     async def one(seq: int) -> None:
@@ -107,7 +104,7 @@ async def run_writer(
         seq += OUTSTANDING
 
 
-async def run_life(engine: ControlledEngine, number: int, seed: int) -> None:
+async def run_life(engine: Engine, number: int, seed: int) -> None:
     """Write, trim, delete with continuation and recreate in a loop. Print each acknowledged version."""
     generator = random.Random(f"{seed}/{number}")
     one, mine = key(3, number), ClientId(UUID(int=7))
@@ -132,7 +129,7 @@ async def run_life(engine: ControlledEngine, number: int, seed: int) -> None:
 
 async def main(path: str, seed: int, state: dict[str, list[int]]) -> None:
     limits = Limits()
-    engine: ControlledEngine
+    engine: Engine
     if path.startswith("postgresql:"):
         engine = await open_postgres(dsn(path), limits=limits, clock=SystemClock())
     else:
