@@ -14,6 +14,7 @@ import os
 import signal
 import sys
 import threading
+import time
 from collections.abc import Callable, Coroutine
 from concurrent.futures import Executor, Future
 from contextlib import suppress
@@ -260,6 +261,12 @@ def _create_gevent_loop() -> asyncio.AbstractEventLoop:
 
     wake_up()
     return loop
+
+
+def block_thread(seconds: float) -> None:
+    """Sleep without letting gevent run other greenlets, or raise their timeouts, in this thread."""
+    monkey = sys.modules.get("gevent.monkey")
+    (time.sleep if monkey is None else monkey.get_original("time", "sleep"))(seconds)
 
 
 def _is_patched_by_gevent() -> bool:

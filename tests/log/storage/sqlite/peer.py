@@ -16,6 +16,7 @@ from types import SimpleNamespace
 from typing import Any
 
 from landed import ConfigurationError, Key
+from landed.log.storage.sqlite import connections
 from landed.log.storage.sqlite.file import LogFile
 from tests.aggregates.shop import Shop, issue, move
 from tests.support import forked
@@ -108,6 +109,29 @@ def fork_during_commit(url: str) -> None:
     thread.start()
     is_committing.wait()
     _continue_in_child(url, fork)
+
+
+def fork_during_stalled_commit(url: str) -> list[int]:
+    """Fork while a commit hangs. Return the idle child's pid, and a balance that was loaded meanwhile."""
+    shop = _get_shop(url)
+    is_committing = threading.Event()
+    balances = []
+
+    def hang(*_arguments: Any) -> None:
+        is_committing.set()
+        threading.Event().wait()
+
+    def load(_seconds: float) -> None:
+        balances.append(shop.store.load_sync(shop.cards["b"]).state.cents)
+
+    LogFile.commit = hang
+    connections.block_thread = load
+    connections._FORK_WAIT_S = 0.5
+    threading.Thread(target=credit, args=(url, 100, "stalled")).start()
+    is_committing.wait()
+    if not (child := os.fork()):
+        signal.pause()
+    return [child, balances[0]]
 
 
 def fork_like_uwsgi(url: str) -> None:

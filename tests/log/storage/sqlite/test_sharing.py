@@ -5,12 +5,15 @@ from __future__ import annotations
 import asyncio
 import fcntl
 import os
+import signal
 import subprocess
 import sys
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack
 from pathlib import Path
+from types import SimpleNamespace
+from unittest.mock import patch
 
 import psutil
 import pytest
@@ -19,6 +22,7 @@ from landed import Key, Problem
 from landed._internal.errors import StorageError, StorageInUseError
 from landed.log import FeedRead, connect
 from landed.log.errors import BusyError
+from landed.log.storage.sqlite import locks
 from landed.log.storage.sqlite.file import raise_restore_epoch
 from landed.log.storage.sqlite.locks import lock_for_writing
 from tests.aggregates.shop import Shop, issue, redeem
@@ -135,17 +139,41 @@ def test_a_busy_writer_cannot_overtake_one_that_is_waiting(path: Path) -> None:
     order = []
 
     def append(name: str) -> None:
-        with lock_for_writing(path, 60):
+        with lock_for_writing(path, 600):
             order.append(name)
 
     waiting = threading.Thread(target=append, args=["waiting"])
-    with lock_for_writing(path, 60):
+    with lock_for_writing(path, 600):
         waiting.start()
         while waiting.is_alive() and count_descriptors(f"{path}.writer") < 2:
             os.sched_yield()
     append("busy")
     waiting.join()
     assert order == ["waiting", "busy"]
+
+
+async def test_a_process_that_is_frozen_while_it_waits_does_not_use_up_the_wait_of_others(
+    url: str, path: Path
+) -> None:
+    polls = []
+    clock = SimpleNamespace(monotonic=lambda: sum(polls), sleep=polls.append)
+    async with await connect(url) as log:
+        with path.with_name("log.db.next").open() as place, patch.object(locks, "time", clock):
+            fcntl.flock(place, fcntl.LOCK_EX)
+            await log.write(write(key(), 1))
+    assert 0 < sum(polls) < 0.1
+
+
+async def test_new_lock_files_get_the_owner_and_mode_of_the_log(url: str, path: Path) -> None:
+    await (await connect(url)).close()
+    for lock in path.parent.glob("log.db.*"):
+        lock.unlink()
+    owner = os.geteuid() or 4711  # only root can act for another user
+    os.chown(path, owner, -1)
+    os.chmod(path, 0o660)  # noqa: PTH101
+    raise_restore_epoch(path)
+    created = [lock.stat() for lock in path.parent.glob("log.db.*")]
+    assert [(status.st_uid, status.st_mode & 0o777) for status in created] == [(owner, 0o660)] * 3
 
 
 def count_descriptors(prefix: str) -> int:
@@ -210,6 +238,21 @@ def test_a_forked_child_shares_the_log_after_its_parent_has_closed_it(
     assert run(shop, issue, 10, "other") == 11
     assert child.call(peer.credit, url, 100, "child") == 111
     assert run(shop, issue, 10, "again") == 121
+
+
+def test_a_fork_during_a_stalled_commit_blocks_no_read_and_its_child_retains_no_lock(
+    start: Start, shop: Shop, url: str
+) -> None:
+    parent = start()
+    parent.call(peer.credit, url, 5, "first")
+    parent.call(peer.transfer, url, "second")
+    child, loaded = parent.call(peer.fork_during_stalled_commit, url)
+    try:
+        parent.process.kill()
+        parent.process.wait()
+        assert (loaded, run(shop, issue, 10, "after")) == (1, 14)
+    finally:
+        os.kill(child, signal.SIGKILL)
 
 
 def test_a_child_that_has_inherited_connections_does_not_open_the_log(

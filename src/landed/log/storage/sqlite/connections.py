@@ -20,13 +20,13 @@ from pathlib import Path
 from typing import Final
 
 from landed._internal.errors import ConfigurationError, StorageError
-from landed._internal.process import OwnedByProcess, is_loading_in_uwsgi, on_fork
+from landed._internal.process import OwnedByProcess, block_thread, is_loading_in_uwsgi, on_fork
 from landed._internal.sqlite_files import OpenFiles
 
 BUSY_TIMEOUT_MS: Final = 2_000
 """Time to wait for another application's lock on the file before failing."""
-_FORK_WAIT_S: Final = 10.0
-"""After this time, a fork proceeds during a transaction. That child cannot open the file."""
+_FORK_WAIT_S: Final = 2.0
+"""After this time, a fork proceeds during a transaction, such as a long VACUUM. That child cannot open the file."""
 _HEADER_BYTES: Final = 100
 _SETTINGS: Final = """
 PRAGMA synchronous = FULL; PRAGMA fullfsync = ON; PRAGMA checkpoint_fullfsync = ON;
@@ -73,7 +73,7 @@ def _open_wal(db: sqlite3.Connection, path: Path) -> None:
 
 
 class ConnectionPool(OwnedByProcess):
-    """The connections to one file, which are opened on demand. Use it within ``POOLS.in_use()``."""
+    """The connections to one file, which are opened on demand. Use it within a gate of ``POOLS``."""
 
     def __init__(self, path: Path) -> None:
         self._path = path
@@ -150,6 +150,33 @@ class ConnectionPool(OwnedByProcess):
             self.files.leave()
 
 
+class _ForkGate:
+    """A context manager for work that another thread's fork must wait for. Do not nest it."""
+
+    def __init__(self) -> None:
+        self._entrance = threading.RLock()  # a signal handler may fork
+        self._inside: list[None] = []
+        """One item for each running block. Appending and popping are atomic."""
+
+    def __enter__(self) -> None:
+        with self._entrance:
+            self._inside.append(None)
+
+    def __exit__(self, *_error: object) -> None:
+        self._inside.pop()
+
+    def close(self) -> None:
+        """Hold back new blocks, and wait for the running ones."""
+        self._entrance.acquire()
+        deadline_s = time.monotonic() + _FORK_WAIT_S
+        while self._inside and time.monotonic() < deadline_s:
+            block_thread(0.001)
+
+    def open(self) -> None:
+        """Let new blocks start."""
+        self._entrance.release()
+
+
 class _Pools:
     """The pools of this process."""
 
@@ -160,9 +187,8 @@ class _Pools:
     def reset_locks(self) -> None:
         """Create the locks. A forked child needs new ones, because it has no thread to release them."""
         self._changing = threading.Lock()
-        self._forking = threading.RLock()  # two greenlets of one thread may fork at once
-        self._uses: list[None] = []
-        """One item for each running ``in_use`` block. Appending and popping are atomic."""
+        self.write_gate = _ForkGate()
+        self.read_gate = _ForkGate()
 
     def acquire(self, path: Path) -> ConnectionPool:
         """Return the pool of an existing file. Pass it to ``release`` afterwards.
@@ -192,30 +218,18 @@ class _Pools:
                 self._pools.remove(pool)
                 pool.close()
 
-    @contextmanager
-    def in_use(self) -> Iterator[None]:
-        """Make other threads' forks wait until the block has ended. Do not nest it."""
-        with self._forking:
-            uses = self._uses
-            uses.append(None)
-        try:
-            yield
-        finally:
-            uses.pop()
-
     def before_fork(self) -> None:
         """Wait for running transactions, hold back new ones, and close all connections."""
-        self._forking.acquire()
-        deadline_s = time.monotonic() + _FORK_WAIT_S
-        while self._uses and time.monotonic() < deadline_s:
-            time.sleep(0.001)
+        self.write_gate.close()  # first, so that reads continue during a slow write
+        self.read_gate.close()
         for pool in list(self._pools):
             if not pool.is_inherited:
                 pool.disconnect()
 
     def after_fork(self) -> None:
         """Let the parent's transactions continue."""
-        self._forking.release()
+        self.write_gate.open()
+        self.read_gate.open()
 
 
 POOLS: Final = _Pools()

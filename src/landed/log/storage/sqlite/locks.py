@@ -7,17 +7,22 @@ never deleted, because another process may already have opened them.
 from __future__ import annotations
 
 import os
+import stat
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Final
 
 from landed._internal.errors import ConfigurationError, StorageError, StorageInUseError
-from landed._internal.process import OwnedByProcess, require_posix
+from landed._internal.process import OwnedByProcess, on_fork, require_posix
 
 _POLL_S: Final = 0.001
 """``flock`` has no timeout, so a bounded wait must poll."""
+_NEXT_SHARE: Final = 0.025
+"""The part of its wait in which a writer yields to an earlier one. That one may be suspended."""
+_DESCRIPTORS: Final[set[int]] = set()
+"""The lock files that this process has open."""
 
 
 class FileLock(OwnedByProcess):
@@ -45,30 +50,23 @@ class FileLock(OwnedByProcess):
             ConfigurationError: The lock file cannot be created or locked.
         """
         require_posix("An event log or device queue in a SQLite file")
-        path = Path(f"{self._log}.lock")
-        descriptor = _lock(str(path), is_shared=self._is_shared)
+        self.own()
+        descriptor = _lock(self._log, "lock", is_shared=self._is_shared)
         if descriptor is None:
-            pid = path.read_text("ascii", "replace").strip()
+            pid = Path(f"{self._log}.lock").read_text("ascii", "replace").strip()
             owner = f"pid {pid}" if pid else "another process"
             raise StorageInUseError(f"{self._log} is in use by {owner}: {self._advice}")
         os.ftruncate(descriptor, 0)
         if not self._is_shared:
             os.pwrite(descriptor, f"{os.getpid()}\n".encode(), 0)
         self._descriptor = descriptor
-        self.own()
 
     def release(self) -> None:
         """Release the lock. Calling this again does nothing."""
         descriptor, self._descriptor = self._descriptor, None
-        if descriptor is not None:
+        if descriptor is not None and not self.is_inherited:
             os.ftruncate(descriptor, 0)
-            os.close(descriptor)
-
-    def leave_to_parent(self) -> None:
-        """Close a forked child's copy of the lock file descriptor. The parent keeps the lock."""
-        descriptor, self._descriptor = self._descriptor, None
-        if descriptor is not None:
-            os.close(descriptor)
+            _unlock(descriptor)
 
 
 @contextmanager
@@ -82,12 +80,12 @@ def lock_for_writing(log: Path, wait_s: float) -> Iterator[None]:
         StorageError: The lock was not available within ``wait_s`` seconds.
         ConfigurationError: A lock file cannot be created or locked.
     """
-    deadline_s = time.monotonic() + wait_s
+    now_s = time.monotonic()
     # The next writer holds `.next` while it waits. Otherwise, a busy process would nearly always
     # take the lock again between two polls of the others (rule C22).
-    place = _lock(f"{log}.next", deadline_s=deadline_s)
+    place = _lock(log, "next", deadline_s=now_s + wait_s * _NEXT_SHARE)
     try:
-        descriptor = _lock(f"{log}.writer", deadline_s=deadline_s)
+        descriptor = _lock(log, "writer", deadline_s=now_s + wait_s)
     finally:
         if place is not None:
             _unlock(place)
@@ -102,29 +100,33 @@ def lock_for_writing(log: Path, wait_s: float) -> Iterator[None]:
         _unlock(descriptor)
 
 
-def _lock(path: str, *, is_shared: bool = False, deadline_s: float = 0.0) -> int | None:
+def _lock(
+    log: Path, suffix: str, *, is_shared: bool = False, deadline_s: float = 0.0
+) -> int | None:
     """Lock a file and return its descriptor, or ``None`` if it is locked until the monotonic deadline."""
     import fcntl  # noqa: PLC0415  # not on Windows
 
+    path = f"{log}.{suffix}"
     try:
-        descriptor = os.open(path, os.O_RDWR | os.O_CREAT, 0o600)
+        descriptor = _open(path, log)
     except (PermissionError, FileNotFoundError) as error:
         raise ConfigurationError(
-            f"Cannot create the lock file {path}: {error.strerror}. Put the log in a directory "
+            f"Cannot open the lock file {path}: {error.strerror}. Put the log in a directory "
             "that this user can write to, and run all of its processes as the same user."
         ) from None
     except OSError as error:  # such as a lack of descriptors, which may pass
         raise StorageError(f"Cannot open the lock file {path}: {error.strerror}.") from None
+    _DESCRIPTORS.add(descriptor)
     while True:
         try:
             fcntl.flock(descriptor, (fcntl.LOCK_SH if is_shared else fcntl.LOCK_EX) | fcntl.LOCK_NB)
         except (BlockingIOError, PermissionError):
             if time.monotonic() >= deadline_s:
-                os.close(descriptor)
+                _close(descriptor)
                 return None
             time.sleep(_POLL_S)
         except OSError as error:
-            os.close(descriptor)
+            _close(descriptor)
             raise ConfigurationError(
                 f"Cannot lock {path}: {error.strerror}. Put the log on a local file system that "
                 "supports file locks."
@@ -133,8 +135,40 @@ def _lock(path: str, *, is_shared: bool = False, deadline_s: float = 0.0) -> int
             return descriptor
 
 
+def _open(path: str, log: Path) -> int:
+    """Open a lock file. A new one gets the log's owner and mode, as SQLite's own files do.
+
+    Otherwise, a command that root has run would lock the application out.
+    """
+    with suppress(FileNotFoundError):
+        return os.open(path, os.O_RDWR)
+    try:
+        descriptor = os.open(path, os.O_RDWR | os.O_CREAT | os.O_EXCL, 0o600)
+    except FileExistsError:
+        return os.open(path, os.O_RDWR)
+    with suppress(OSError):  # there is no log yet, or this user cannot give files away
+        status = log.stat()
+        os.fchmod(descriptor, stat.S_IMODE(status.st_mode))
+        os.fchown(descriptor, status.st_uid, status.st_gid)
+    return descriptor
+
+
 def _unlock(descriptor: int) -> None:
     import fcntl  # noqa: PLC0415  # not on Windows
 
-    fcntl.flock(descriptor, fcntl.LOCK_UN)  # a child process may have a copy of the descriptor
+    fcntl.flock(descriptor, fcntl.LOCK_UN)  # a new child may still have a copy of the descriptor
+    _close(descriptor)
+
+
+def _close(descriptor: int) -> None:
+    _DESCRIPTORS.discard(descriptor)
     os.close(descriptor)
+
+
+def _close_inherited() -> None:
+    """Close a forked child's copies, which would retain the locks of a parent that is killed."""
+    while _DESCRIPTORS:
+        os.close(_DESCRIPTORS.pop())
+
+
+on_fork(_close_inherited)
