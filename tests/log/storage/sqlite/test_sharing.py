@@ -170,7 +170,9 @@ async def test_new_lock_files_get_the_owner_and_mode_of_the_log(url: str, path: 
         lock.unlink()
     owner = os.geteuid() or 4711  # only root can act for another user
     os.chown(path, owner, -1)
-    os.chmod(path, 0o660)  # noqa: PTH101
+    os.chmod(path, 0o460)  # noqa: PTH101
+    with lock_for_writing(path, 1):
+        os.chmod(path, 0o660)  # noqa: PTH101
     raise_restore_epoch(path)
     created = [lock.stat() for lock in path.parent.glob("log.db.*")]
     assert [(status.st_uid, status.st_mode & 0o777) for status in created] == [(owner, 0o660)] * 3

@@ -148,7 +148,7 @@ def _open(path: str, log: Path) -> int:
         return os.open(path, os.O_RDWR)
     with suppress(OSError):  # there is no log yet, or this user cannot give files away
         status = log.stat()
-        os.fchmod(descriptor, stat.S_IMODE(status.st_mode))
+        os.fchmod(descriptor, stat.S_IMODE(status.st_mode) | 0o600)  # a backup may be read-only
         os.fchown(descriptor, status.st_uid, status.st_gid)
     return descriptor
 
