@@ -408,7 +408,8 @@ class CommandExecutor:
                 pass
             case _:
                 raise build_unavailable_error(
-                    getattr(receipt_source, "detail", type(receipt_source).__name__), KeyProblem
+                    getattr(receipt_source, "detail", "") or type(receipt_source).__name__,
+                    KeyProblem,
                 )
         detail = "This idempotency key was already used for a different request."
         raise KeyProblem("idempotency_key_reused", detail, status=422)
