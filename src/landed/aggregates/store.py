@@ -103,8 +103,9 @@ class Store:
     Args:
         landed: The application. Its name is part of every key in the log.
         log: The log's URL: ``memory:`` for one process, ``sqlite:///file`` for one machine, and
-            ``postgresql://…`` or ``celeriant://host`` for several. Defaults to the schema ``landed`` of
-            the application's PostgreSQL database, or to a second file next to its SQLite file.
+            ``postgresql://…`` for production. Defaults to the schema ``landed`` of the application's
+            PostgreSQL database, or to a second file next to its SQLite file. ``celeriant://host`` is
+            experimental, and release 0.1.1 of that server can return and accept wrong data.
 
     Raises:
         ConfigurationError: There is no URL and no database, or the application already has a store.
