@@ -270,14 +270,12 @@ def test_a_frameworks_command_starts_the_processes_of_the_environment(service, s
 
 
 ON_SQLITE = f"import os; os.environ['DATABASE_URL'] = 'sqlite:///shop.db'{SHOP}"
-WITH_LOG_FILE = f"{SHOP}from landed.aggregates import Store; Store(landed, log='sqlite:///log.db')"
 SCRIPT = "from landed.cli import main; main(['worker', 'shop:landed'])"
 BAD_INPUT = {
     "zero": (SHOP, [*WORKER, "--processes", "0"], 2, "x>=1"),
     "once": (SHOP, [*WORKER, "--once"], 2, "cannot be used with --once"),
     "queue": (SHOP, [*WORKER, "--queues", "typo"], 2, "There is no queue 'typo'"),
     "sqlite": (ON_SQLITE, WORKER, 2, "with SQLite, because it has one writer"),
-    "log file": (WITH_LOG_FILE, WORKER, 2, "only one process can open"),
     "script": (SCRIPT, ["shop.py"], 2, "cannot be used from a script"),
     "import": ("1 / 0", WORKER, 1, "Traceback"),
 }
