@@ -209,6 +209,9 @@ async def test_each_payout_reads_a_constant_number_of_rows(database, payouts):
             text(f"SELECT {sums} FROM pg_stat_user_tables WHERE schemaname = '{schema}'")
         )[0]
 
+    # Once autovacuum has analyzed a table this small, PostgreSQL prefers a scan to its index.
+    setting = f"ALTER DATABASE {database.engine.url.database} SET enable_seqscan = off"
+    database.transact(lambda conn: conn.exec_driver_sql(setting))
     async with racing(database) as (market, providers, _):
         add_sellers(market, payouts)
         start_run(market, payouts)
