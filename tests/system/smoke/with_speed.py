@@ -5,14 +5,13 @@ import socket
 
 import httpx
 import uvicorn
+import uvloop
 from starlette.responses import PlainTextResponse
 
 from landed import Api
-from landed.log.cli.serve import LoopChoice, run_on
 
 
 async def main():
-    assert type(asyncio.get_running_loop()).__module__ == "uvloop"
     config = uvicorn.Config(PlainTextResponse("ok"), http="httptools", lifespan="off")
     server = uvicorn.Server(config)
     listening = socket.create_server(("127.0.0.1", 0))
@@ -26,4 +25,4 @@ async def main():
     await serving
 
 
-run_on(LoopChoice.AUTO, main)
+uvloop.run(main())
