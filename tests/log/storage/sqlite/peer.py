@@ -15,6 +15,8 @@ from functools import cache
 from types import SimpleNamespace
 from typing import Any
 
+import psutil
+
 from landed import ConfigurationError, Key
 from landed.log.storage.sqlite import connections
 from landed.log.storage.sqlite.file import LogFile
@@ -162,6 +164,9 @@ def _continue_in_child(url: str, fork: Callable[[], int]) -> None:
         os.waitpid(child, 0)
         os._exit(0)
     os.read(reading, 1)
+    for file in psutil.Process().open_files():  # as a daemon does
+        if file.path.endswith("log.db"):
+            os.close(file.fd)
 
 
 if __name__ == "__main__":

@@ -83,6 +83,7 @@ class ConnectionPool(OwnedByProcess):
             raise ConfigurationError(
                 f"Cannot open {path}: {error.strerror}. The log must be readable and writable."
             ) from None
+        self._status = os.fstat(self._descriptor)  # a forked daemon may close the descriptor
         self._mutex = threading.Lock()
         self._idle: list[sqlite3.Connection] = []
         self._borrowed = 0
@@ -93,7 +94,7 @@ class ConnectionPool(OwnedByProcess):
 
     def is_for(self, path: Path) -> bool:
         """Return whether the pool's file is at ``path``."""
-        return os.path.samestat(os.fstat(self._descriptor), path.stat())
+        return os.path.samestat(self._status, path.stat())
 
     def read_header(self) -> bytes:
         """Return SQLite's header, without the recovery that a connection would perform."""
