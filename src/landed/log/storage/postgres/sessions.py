@@ -437,7 +437,7 @@ def _check_sharding(stored: _StoredIdentity, limits: Limits) -> None:
         if stored_value != configured_value:
             raise IncompatibleStorageError(
                 f"This log was created with {name}={stored_value}, not {configured_value}, and this setting "
-                f"cannot change. Start with --set {name}={stored_value}"
+                f"cannot change. Add {name}={stored_value} to the URL."
             )
 
 
