@@ -283,7 +283,7 @@ class Worker:
     def _blocked_since_s(self) -> float:
         """Return the monotonic time since which overdue threads hold back work and no task runs."""
         held_back = [
-            loop.held_back_since_s() for loop in self.loops if isinstance(loop, TaskRunner)
+            loop.overdue.held_back_since_s() for loop in self.loops if isinstance(loop, TaskRunner)
         ]
         idle = [loop.idle_since_s() for loop in self.loops if isinstance(loop, QueueRunner)]
         return max(*held_back, *idle) if held_back else math.inf

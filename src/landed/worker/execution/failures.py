@@ -35,6 +35,7 @@ from landed._internal.task_errors import (
 from landed.db.connection import AppConnection, is_lock_timeout, jittered_delay_us
 from landed.db.database import Database
 from landed.db.tables import tasks as task_rows
+from landed.worker.definitions.registry import Handler
 from landed.worker.definitions.signatures import TIMEOUT_S
 from landed.worker.dispatch.dispatcher import LEASE_S
 from landed.worker.execution.loaded_task import LoadedTask
@@ -85,6 +86,10 @@ class HandlingSettings:
     backoff_max_us: int = 600_000_000
     patience_us: int = 3 * 86_400_000_000
     """How long a task without ``retries=`` is still retried after its incident has opened."""
+
+    def timeout_of(self, handler: Handler) -> float:
+        """Return a function's timeout in seconds."""
+        return handler.limits.timeout_s or self.limit_s
 
 
 class TaskFailure(NamedTuple):
