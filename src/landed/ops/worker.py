@@ -386,4 +386,4 @@ class Worker:
         """
         grace = self._worker_run.grace
         runners = [loop for loop in self.loops if isinstance(loop, QueueRunner)]
-        return max([grace.short_s, *(runner.longest_grace(grace) for runner in runners)])
+        return max([grace.short_s, *(runner.shutdown.longest_grace(grace) for runner in runners)])

@@ -21,6 +21,7 @@ from landed._internal.errors import StorageError
 from landed._internal.keys import UnreadablePayload, if_readable
 from landed.db import lineage
 from landed.db.connection import AppConnection
+from landed.db.database import Database
 from landed.effects.call.host_limits import CONCURRENCY, HostLimiter
 from landed.effects.effect import Effect, find_effect
 from landed.effects.loops.attempt_runner import AttemptRunner, describe_attempt
@@ -47,6 +48,7 @@ from landed.worker.dispatch.dispatcher import QueueRunner
 from landed.worker.dispatch.loops import Grace
 from landed.worker.dispatch.overdue import RECHECK_S, needs_incident
 from landed.worker.dispatch.shared_limits import Permit, RateLimit
+from landed.worker.dispatch.shutdown import ShutdownPolicy
 from landed.worker.store import claims, incidents
 from landed.worker.store.incidents import wait_for_key
 from landed.worker.store.pauses import scope_of
@@ -87,6 +89,50 @@ class AttemptToSend(Struct, frozen=True, gc=False):
     held_back_s: float | None = None
     """For how long overdue threads have kept its function from being called."""
     permit: Permit | None = None
+
+
+class _ApiShutdown(ShutdownPolicy[W]):
+    """The policy that waits for a call until its timeout, because its outcome is otherwise unknown."""
+
+    def __init__(
+        self,
+        database: Database,
+        claims_of: Callable[[W], Sequence[claims.Claim]],
+        runner: AttemptRunner,
+        timeout_max_s: float,
+    ) -> None:
+        super().__init__(database, claims_of)
+        self._runner = runner
+        self.timeout_max_s = timeout_max_s
+        """The longest timeout so far. A stored effect keeps that of the release that enqueued it."""
+
+    def grace_for(self, item: W, grace: Grace) -> float:
+        """Return the seconds that a shutdown waits for a call, which its own timeout normally ends."""
+        del item
+        return self.longest_grace(grace)
+
+    def longest_grace(self, grace: Grace) -> float:
+        """Return the most that a shutdown waits for a call to this API."""
+        return max(grace.short_s, grace.for_effect(self.timeout_max_s))
+
+    def describe(self, item: W) -> str:
+        """Return the function and the key of a running effect."""
+        begun = self._find_call(item)
+        return super().describe(item) if begun is None else str(describe_attempt(begun))
+
+    def explain_cut_off(self, item: W, grace: Grace) -> str:
+        """Return what follows when a shutdown cuts off an effect or its lookup."""
+        if self._find_call(item) is None:
+            return super().explain_cut_off(item, grace)
+        return "Its outcome is unknown, and another worker reconciles it."
+
+    async def record_cut_off(self, item: W) -> None:
+        """Store why an attempt has no outcome. It stays open, as its request may still be in progress."""
+        if (begun := self._find_call(item)) is not None:
+            await self._database.transact(partial(attempts.record_shutdown, begun=begun))
+
+    def _find_call(self, item: W) -> BegunAttempt | None:
+        return self._runner.running_calls.get(self._claims_of(item)[0].task_id)
 
 
 class ApiLoop(QueueRunner[W]):
@@ -135,14 +181,13 @@ class ApiLoop(QueueRunner[W]):
         shared_limit = self._attempt_limits.by_scope.get(scope)
         self._worker_context = worker_context
         self._is_stopping = False
-        self._timeout_max_s = max(
-            (to_seconds(effect.contract.timeout) for effect in self._definitions.values()),
-            default=0.0,
-        )
-        """The longest timeout so far. A stored effect keeps that of the release that enqueued it."""
         self._hosts = hosts
         self._runner = AttemptRunner(
             worker_context, hosts, None if shared_limit is None else shared_limit.move, self._rate
+        )
+        timeouts_s = (to_seconds(effect.contract.timeout) for effect in self._definitions.values())
+        self.shutdown: _ApiShutdown[W] = _ApiShutdown(
+            self.database, self.claims_of, self._runner, max(timeouts_s, default=0.0)
         )
 
     def set_stopping(self, *, is_stopping: bool) -> None:
@@ -151,34 +196,6 @@ class ApiLoop(QueueRunner[W]):
         self._runner.set_stopping(is_stopping=is_stopping)
         if self._rate is not None:
             self._rate.is_stopping = is_stopping
-
-    def grace_for(self, item: W, grace: Grace) -> float:
-        """Return the seconds that a shutdown waits for a call, which its own timeout normally ends."""
-        del item
-        return self.longest_grace(grace)
-
-    def longest_grace(self, grace: Grace) -> float:
-        """Return the most that a shutdown waits for a call to this API."""
-        return max(grace.short_s, grace.for_effect(self._timeout_max_s))
-
-    def describe(self, item: W) -> str:
-        """Return the function and the key of a running effect."""
-        begun = self._find_call(item)
-        return super().describe(item) if begun is None else str(describe_attempt(begun))
-
-    def explain_cut_off(self, item: W, grace: Grace) -> str:
-        """Return what follows when a shutdown cuts off an effect or its lookup."""
-        if self._find_call(item) is None:
-            return super().explain_cut_off(item, grace)
-        return "Its outcome is unknown, and another worker reconciles it."
-
-    async def record_cut_off(self, item: W) -> None:
-        """Store why an attempt has no outcome. It stays open, as its request may still be in progress."""
-        if (begun := self._find_call(item)) is not None:
-            await self.database.transact(partial(attempts.record_shutdown, begun=begun))
-
-    def _find_call(self, item: W) -> BegunAttempt | None:
-        return self._runner.running_calls.get(self.claims_of(item)[0].task_id)
 
     def _report_held_back(
         self, db: AppConnection, effect: EffectView, contract: Contract, held_back_s: float
@@ -349,7 +366,9 @@ class Executor(ApiLoop[AttemptToSend]):
         if item.begun is None:
             await worker_context.database.transact(lambda db: self._reschedule(db, item, effect))
             return
-        self._timeout_max_s = max(self._timeout_max_s, to_seconds(item.contract.timeout))
+        self.shutdown.timeout_max_s = max(
+            self.shutdown.timeout_max_s, to_seconds(item.contract.timeout)
+        )
         await self._runner.run(
             item.begun,
             item.contract,

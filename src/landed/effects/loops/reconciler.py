@@ -309,7 +309,9 @@ class Reconciler(ApiLoop[claims.Claim]):
             return False
         # The row may have changed since it was read. The start's conditions guard against that.
         lease = claim if self._attempt_limits.apply_to(claim) else None
-        self._timeout_max_s = max(self._timeout_max_s, to_seconds(unresolved.contract.timeout))
+        self.shutdown.timeout_max_s = max(
+            self.shutdown.timeout_max_s, to_seconds(unresolved.contract.timeout)
+        )
         return await self._runner.resend(
             effect, unresolved.contract, unresolved.definition, permit=permit, lease=lease
         )

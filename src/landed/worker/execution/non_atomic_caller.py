@@ -41,10 +41,12 @@ class NonAtomicCaller:
 
     def __init__(self, database: Database, timeout_max_s: float, on_event: EventCallback) -> None:
         self._database = database
-        self._timeout_max_s = timeout_max_s
+        self.timeout_max_s = timeout_max_s
         self._on_event = on_event
         self._lock: RunLock | None = None
         self._running: dict[UUID, asyncio.Event] = {}
+        self.overdue: set[claims.Claim] = set()
+        """The tasks whose ``def`` runs beyond its timeout. They no longer hold a shared slot."""
         self.left_to_threads: set[claims.Claim] = set()
         """The tasks that a shutdown could not stop. They must not be put back in the queue."""
         self.is_winding_down = False
@@ -116,7 +118,7 @@ class NonAtomicCaller:
 
     def _join_lock(self) -> RunLock:
         if self._lock is None or not self._lock.join():
-            self._lock = RunLock(self._database, self._timeout_max_s)
+            self._lock = RunLock(self._database, self.timeout_max_s)
         return self._lock
 
     async def _store_return(self, claim: claims.Claim) -> None:
