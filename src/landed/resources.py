@@ -20,6 +20,7 @@ from weakref import WeakSet
 
 from sqlalchemy import Engine
 from sqlalchemy.ext.asyncio import AsyncEngine
+from sqlalchemy.orm import scoped_session
 
 from landed._internal import blocking
 from landed._internal.annotations import is_instance_of
@@ -234,6 +235,7 @@ class Resources:
             "worker_engine": self.settings.worker_engine,
             "pool_size": self.settings.pool_size,
             "tenants": self.settings.tenants,
+            "scoped": self.database if isinstance(self.database, scoped_session) else None,
         }
         if self.flask_database is not None:
             from landed.frameworks.flask.database import FlaskRuntime

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import threading
 from contextlib import AsyncExitStack
 from contextvars import ContextVar
 from typing import Any
@@ -149,7 +148,6 @@ async def test_a_follow_up_starts_without_a_poll_while_a_backlog_waits(app_db, m
 @pytest.mark.parametrize("driver", ["psycopg", "asyncpg"])
 async def test_a_job_sees_the_settings_of_connect_and_nothing_of_the_previous_job(app_db, driver):
     app = App(app_db.url, driver, pool_size=1)
-    local = threading.local()
     backends = []
     states = []
     query = (
@@ -164,10 +162,8 @@ async def test_a_job_sees_the_settings_of_connect_and_nothing_of_the_previous_jo
 
     def litter(db: Session, n: int) -> None:
         backends.append(db.scalar(text("SELECT pg_backend_pid()")))
-        states.append((*db.execute(text(query)).one(), TENANT.get(), vars(local).get("user")))
+        states.append((*db.execute(text(query)).one(), TENANT.get()))
         TENANT.set("acme")
-        if not app.is_async:  # async jobs share their thread with the application
-            local.user = "ann"
         db.execute(text("DECLARE leftover CURSOR FOR SELECT 1"))
         db.execute(text("SET LOCAL search_path = elsewhere"))
         db.execute(text("SET LOCAL ROLE pg_monitor"))
@@ -181,4 +177,4 @@ async def test_a_job_sees_the_settings_of_connect_and_nothing_of_the_previous_jo
         async with app.working(concurrency=1) as worker:
             await drained(app_db, worker)
     assert len(set(backends)) < len(backends)
-    assert states == [("7MB", "none", '"$user", public', 0, None, None)] * 10
+    assert states == [("7MB", "none", '"$user", public', 0, None)] * 10

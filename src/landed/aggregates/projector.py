@@ -43,6 +43,7 @@ from landed.worker.dispatch.stalls import excluding_from_round
 from landed.worker.execution.atomic_caller import AtomicCaller, CallTransaction, Invocation
 from landed.worker.execution.failures import FailureLogEntry, describe_failure
 from landed.worker.execution.loaded_task import HandlerCall
+from landed.worker.execution.slot_threads import SlotThreads
 from landed.worker.runtime import Runtime
 from landed.worker.store import projection_cursors
 from landed.worker.store.projection_cursors import AppliedVersion, ProjectionCursor, ProjectionState
@@ -369,7 +370,8 @@ class Projector:
         self._runtime = runtime
         self._log = log
         self._database = database
-        self._caller = AtomicCaller(database, on_event=runtime.on_event)
+        slot_threads = SlotThreads(runtime.is_thread_clean)
+        self._caller = AtomicCaller(database, slot_threads, on_event=runtime.on_event)
         functions = [*chain.from_iterable(definition.functions.values()), definition.reset]
         spec = replace(
             functions[0],

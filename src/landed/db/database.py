@@ -26,7 +26,7 @@ from sqlalchemy.exc import TimeoutError as PoolTimeoutError
 
 from landed._internal.config import INVALID_URL, connection_fix
 from landed._internal.errors import ConfigurationError, LandedError, Problem, StorageError
-from landed._internal.process import on_thread, running_loop
+from landed._internal.process import running_loop
 from landed._internal.task_errors import RetryTransactionError
 from landed.db.connection import (
     BY_KEY,
@@ -256,20 +256,14 @@ class Database:
         """Run ``work`` like ``read``, and block until it has returned."""
         return self._run_sync(work, is_reading=True)
 
-    async def run_handler(
-        self, work: Work[T], *, name: str, around: Callable[[], AbstractContextManager[object]]
-    ) -> T:
-        """Run a transaction that calls a synchronous function of the application, on a new thread.
+    def run_handler(self, work: Work[T]) -> T:
+        """Run a transaction that calls a synchronous function of the application, and block meanwhile.
 
-        The caller holds ``write_lock``, and may abandon the call. The first statement of ``work`` sets
-        the transaction's timeouts. ``work`` may commit by itself. ``around()`` surrounds the transaction.
+        The caller holds ``write_lock``. The first statement of ``work`` sets the transaction's timeouts, and
+        ``work`` may commit by itself. The worker's concurrency limits these connections.
         """
-
-        def run() -> T:
-            with around():
-                return self.for_functions()._run_sync(work, is_configured=True)
-
-        return await on_thread(run, name=name)
+        run = partial(self._run_with_retries, work, context=self.context, is_configured=True)
+        return run_sync(self.engine, run)
 
     def ping(self) -> None:
         """Check that the database responds to a query.

@@ -14,7 +14,7 @@ import secrets
 import socket
 import threading
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Mapping, Sequence
-from contextlib import AbstractContextManager, ExitStack, asynccontextmanager, suppress
+from contextlib import ExitStack, asynccontextmanager, suppress
 from contextvars import ContextVar
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
@@ -525,15 +525,9 @@ class _SavepointDatabase(Database):
         with conn.begin_nested():
             return work(self.context.on(conn))
 
-    async def run_handler(
-        self, work: Work[R], *, name: str, around: Callable[[], AbstractContextManager[object]]
-    ) -> R:
-        del name
-        with around():
-            return self.transact_sync(work)
-
     read = transact
     read_sync = transact_sync
+    run_handler = transact_sync
 
 
 class _Schemas(NamedTuple):

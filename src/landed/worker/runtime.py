@@ -15,7 +15,7 @@ from typing import Any, Final, NamedTuple, Protocol, TypeVar
 
 from sqlalchemy import Connection, Engine, event
 from sqlalchemy.ext.asyncio import AsyncConnection, AsyncEngine
-from sqlalchemy.orm import Session
+from sqlalchemy.orm import Session, scoped_session
 from sqlalchemy.util import await_only
 
 from landed._internal import blocking
@@ -131,6 +131,7 @@ class Runtime:
         worker_engine: Engine | AsyncEngine | None = None,
         pool_size: int | None = None,
         tenants: Tenants | None = None,
+        scoped: scoped_session[Any] | None = None,
     ) -> None:
         if not 1 <= len(name) <= 200:
             raise ConfigurationError(
@@ -174,6 +175,7 @@ class Runtime:
         self.has_secrets = False
         self._worker_engine = worker_engine
         self._pool_size = pool_size
+        self._scoped = scoped
         self._bind: object = None
         """The application's engine at the time when ``engine`` was derived from it."""
         self._is_open = False
@@ -188,7 +190,7 @@ class Runtime:
 
         After this property is first read, registering another one raises ``ConfigurationError``.
         """
-        registry = Registry(around_hooks=self.around_hooks)
+        registry = Registry(around_hooks=self.around_hooks, is_thread_clean=self.is_thread_clean)
         if not self.is_in_harness:  # there, handlers run on the test's own thread
             registry.thread_context = self.application_context
         for declare in self.declarations:
@@ -526,6 +528,16 @@ class Runtime:
         default it does nothing. Framework integrations override it.
         """
         return nullcontext()
+
+    def is_thread_clean(self) -> bool:
+        """Return whether a task has left no session or connection on this thread, so that it may run another.
+
+        Ending the thread is safer than closing those, which could block or fail after the task's commit.
+        """
+        try:
+            return self._scoped is None or not self._scoped.registry.has()
+        except Exception:  # noqa: BLE001  # its `scopefunc` may need a request
+            return False
 
     def call_in_context(self, function: Callable[..., R], *args: Any) -> R:
         """Call an application function inside the context that its framework needs on a new thread.

@@ -63,7 +63,7 @@ def from_environment() -> Landed:
     projector.PAGE = 7
     landed, *_ = create(os.environ["DATABASE"], os.environ["LOG"])
     begin = projector.AtomicCaller.__init__  # the worker command replaces the runtime's callback
-    projector.AtomicCaller.__init__ = lambda self, database, **_: begin(
-        self, database, on_event=lambda _name, fields: _reach(fields["point"])
+    projector.AtomicCaller.__init__ = lambda self, *args, **_: begin(
+        self, *args, on_event=lambda _name, fields: _reach(fields["point"])
     )
     return landed

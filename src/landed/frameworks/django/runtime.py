@@ -155,6 +155,10 @@ class _ProjectRuntime(Runtime):
                 connections.close_all()  # the thread may end, and Django's pool would lose them
                 caches.close_all()
 
+    def is_thread_clean(self) -> bool:
+        """Also check Django's connections. Its language, time zone and caches are context variables."""
+        return super().is_thread_clean() and not connections.all(initialized_only=True)
+
     def after_async_call(self) -> None:
         """Clean up as Django does between requests, after an async function has run."""
         # Caches belong to the task. The async ORM runs on one shared thread, which never ends.

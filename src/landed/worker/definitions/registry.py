@@ -262,6 +262,8 @@ class Registry:
     """Outermost first."""
     thread_context: Callable[[], AbstractContextManager[object]] = nullcontext
     """What the framework needs around the hooks when they run on a thread."""
+    is_thread_clean: Callable[[], bool] = lambda: True
+    """See ``Runtime.is_thread_clean``."""
     warnings: list[str] = field(default_factory=list)
     on_freeze: list[Callable[[], None]] = field(default_factory=list)
     """Checks that need all registrations."""

@@ -17,6 +17,7 @@ and is run by non_atomic_caller.py.
 from __future__ import annotations
 
 import asyncio
+import contextvars
 import math
 import threading
 import time
@@ -70,6 +71,8 @@ from landed.db.tables import tasks as task_rows
 from landed.worker.definitions.attempt_scope import HandlerError
 from landed.worker.definitions.registry import Handler
 from landed.worker.execution.loaded_task import HandlerCall, LoadedTask, merge_calls
+from landed.worker.execution.slot_threads import SlotThreads, ThreadCall
+from landed.worker.execution.slots import Turn
 from landed.worker.execution.spare_connections import SpareConnections
 from landed.worker.store import incidents, tasks
 from landed.worker.transaction.sessions import (
@@ -78,7 +81,7 @@ from landed.worker.transaction.sessions import (
     Tx,
 )
 
-# --- Running a transaction. A ``def`` gets a thread, which is abandoned at its timeout
+# --- Running a transaction. A ``def`` runs on a slot's thread, which is abandoned at its timeout
 
 _GRACE_S: Final = 1.0
 """Lets PostgreSQL's own timeouts fire first, since their errors are more specific."""
@@ -89,16 +92,22 @@ class AtomicCaller:
     """Runs a handler and marks its work as done in the same transaction."""
 
     def __init__(
-        self, database: Database, *, on_event: EventCallback, spares: SpareConnections | None = None
+        self,
+        database: Database,
+        threads: SlotThreads,
+        *,
+        on_event: EventCallback,
+        spares: SpareConnections | None = None,
     ) -> None:
         self._database = database
         self._on_event = on_event
         self._spares = spares
+        self._threads = threads
 
     async def run(self, invocation: Invocation) -> bool:
         """Run a task's handler, and commit its changes together with the task's completion.
 
-        Return ``False`` if the task has finished before or its lease is lost.
+        Return ``False`` if the task has finished before, its lease is lost, or it gets no slot.
 
         Raises:
             TimeoutError: The handler exceeded its timeout. Its changes are rolled back.
@@ -107,17 +116,11 @@ class AtomicCaller:
             StorageError: The database failed. If it failed during the commit, the changes
                 may or may not be stored.
         """
-        probe_after_s = invocation.timeout_s - min(_PROBE_LEAD_S, invocation.timeout_s / 2)
-        timer = asyncio.get_running_loop().call_later(probe_after_s, self._start_probe, invocation)
+        is_async = isinstance(invocation.handler.function, AsyncHandler)
+        run = self._run_on_loop if is_async else self._run_on_thread
         try:
             async with self._database.write_lock:
-                if isinstance(invocation.handler.function, AsyncHandler):
-                    with invocation.around():
-                        has_run = await run_in_session(
-                            invocation, self._database, on_event=self._on_event, spares=self._spares
-                        )
-                else:
-                    has_run = await self._run_on_thread(invocation)
+                has_run = await run(invocation)
         except Exception as e:
             # The server disconnects an overdue function that is between two statements.
             is_overdue = invocation.has_started and time.monotonic() > invocation.due_s
@@ -125,28 +128,47 @@ class AtomicCaller:
             if is_overdue and is_outage(e) and is_outcome_known:
                 raise TimeoutError from e
             raise
-        finally:
-            timer.cancel()
         self._on_event("crash_point", {"point": "after_handler_commit"})
         return has_run
 
+    async def _run_on_loop(self, invocation: Invocation) -> bool:
+        loop = asyncio.get_running_loop()
+        timer = loop.call_later(invocation.probe_after_s, self._start_probe, invocation)
+        try:
+            with invocation.around():
+                return await run_in_session(
+                    invocation, self._database, on_event=self._on_event, spares=self._spares
+                )
+        finally:
+            timer.cancel()
+
     async def _run_on_thread(self, invocation: Invocation) -> bool:
         cancellation = _Cancellation()
-        handle = partial(self._call_in_transaction, invocation, cancellation)
+
+        def transact() -> bool:
+            work = partial(self._call_in_transaction, invocation, cancellation)
+            with invocation.around():
+                return self._database.run_handler(work)
+
+        if self._database.is_shared_connection:  # it belongs to the test's thread
+            return contextvars.copy_context().run(transact)
         name = f"handler {invocation.handler.name}"
-        work = asyncio.ensure_future(
-            self._database.run_handler(handle, name=name, around=invocation.around)
-        )
+        call = ThreadCall(transact, name=name, tenant=invocation.call.cause.tenant)
+        if invocation.turn is None:
+            self._threads.start(call)
+        else:
+            invocation.turn.slots.submit(invocation.turn, call)
         try:
-            await asyncio.wait([work], timeout=invocation.timeout_s + _GRACE_S)
+            if not await call.ends_within(invocation.probe_after_s):
+                self._start_probe(invocation)
+            if await call.ends_within(invocation.timeout_s + _GRACE_S):
+                return call.result.result()
         except asyncio.CancelledError:
-            await cancellation.abandon(work)
+            await cancellation.abandon(call)
             raise
-        if work.done():
-            return work.result()
-        invocation.overdue_thread = work
+        invocation.overdue_thread = call.result
         invocation.due_s = min(invocation.due_s, time.monotonic())  # a hook may hang before `begin`
-        await cancellation.abandon(work)
+        await cancellation.abandon(call)
         raise TimeoutError
 
     def _call_in_transaction(
@@ -239,9 +261,10 @@ class _Cancellation:
             with self._lock:
                 self._abort = None
 
-    async def abandon(self, work: asyncio.Future[bool]) -> None:
+    async def abandon(self, call: ThreadCall) -> None:
         """End a running handler's transaction, so that it cannot commit and its locks are released."""
-        work.add_done_callback(discard_outcome)
+        call.is_abandoned = True
+        call.result.add_done_callback(discard_outcome)
         await asyncio.to_thread(self._cancel)
 
     def _cancel(self) -> None:
@@ -491,6 +514,8 @@ class Invocation:
     """Limits the function, and not Landed's statements before it."""
     around: Callable[[], AbstractContextManager[object]] = nullcontext
     """Runs the application's hooks, in the function's thread or task and outside its transaction."""
+    turn: Turn | None = None
+    """Its turn for a slot, which a ``def`` on PostgreSQL may still be waiting for."""
     has_started: bool = False
     due_s: float = math.inf
     """The monotonic time at which the timeout ends."""
@@ -531,6 +556,11 @@ class Invocation:
     def is_cut_off(self, db: AppConnection) -> bool:
         """Return whether its connection went silent while PostgreSQL was receiving a statement."""
         return db.conn.execute(_CUT_OFF, {"age_s": self.age_s}).first() is not None
+
+    @property
+    def probe_after_s(self) -> float:
+        """The seconds after which ``probe`` is queried."""
+        return self.timeout_s - min(_PROBE_LEAD_S, self.timeout_s / 2)
 
     @property
     def age_s(self) -> float:

@@ -1,19 +1,26 @@
-"""Concurrency limits and fair shares for the handlers, jobs and ``done`` functions of one process."""
+"""Concurrency limits and fair shares for the handlers, jobs and ``done`` functions of one process.
+
+``Slots.hand_over`` runs on a slot's thread, and all else on the event loop. slot_threads.py states the rule.
+"""
 
 from __future__ import annotations
 
 import asyncio
+import threading
 import time
 from collections import deque
-from collections.abc import AsyncIterator, Iterable, Iterator, Mapping
-from contextlib import asynccontextmanager, contextmanager
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import contextmanager
 from dataclasses import dataclass, field
+from functools import partial
 from itertools import count
+from operator import attrgetter
 from typing import Final
 
 from landed.worker.definitions.registry import Handler
 from landed.worker.dispatch.loops import POLL_S
 from landed.worker.dispatch.overdue import PER_FUNCTION_MAX, RECHECK_S, OverdueThreads
+from landed.worker.execution.slot_threads import SlotThreads, ThreadCall
 from landed.worker.store.claims import ClaimRequest
 from landed.worker.transaction.non_atomic import NonAtomicHandler
 
@@ -46,7 +53,24 @@ class _FunctionSlots:
     """The monotonic time since which tasks have been waiting, and none of them has started."""
     left_to_others_until_s: float = 0.0
     """Until this monotonic time, its tasks are claimed only if one can start."""
-    waiters: deque[asyncio.Future[bool]] = field(default_factory=deque)
+    waiters: deque[Turn] = field(default_factory=deque)
+
+
+@dataclass(eq=False, slots=True)
+class Turn:
+    """A task's place in the line for a slot, and then its slot. ``Slots`` changes it under its lock."""
+
+    slots: Slots
+    function: _FunctionSlots
+    may_start: Callable[[], bool]
+    granted: asyncio.Future[bool]
+    """The event loop's decision whether the task starts. It is never set after a hand-over."""
+    call: ThreadCall | None = None
+    """What a thread may run for the task, while that waits."""
+    has_slot: bool | None = None
+    """``None`` while the task waits, and ``False`` if it was rejected."""
+    started_ms: float = 0.0
+    ended_ms: float | None = None
 
 
 class Slots:
@@ -62,6 +86,8 @@ class Slots:
         concurrency: The number of shared slots.
         is_serial: Whether to run only one task at a time, apart from long ones, as SQLite requires.
         overdue: The worker's overdue threads. Call ``grant`` when one has ended.
+        threads: The threads that run ``def`` functions.
+        clock: Returns the monotonic time in milliseconds.
     """
 
     def __init__(
@@ -71,7 +97,13 @@ class Slots:
         *,
         is_serial: bool,
         overdue: OverdueThreads,
+        threads: SlotThreads,
+        clock: Callable[[], float],
     ) -> None:
+        self._lock = threading.Lock()
+        """Guards the turns, the line and the counts of running tasks."""
+        self._threads = threads
+        self._clock = clock
         # A function has one Handler for each event type. They share one Limits object.
         self._functions: dict[int, _FunctionSlots] = {}
         for handler in handlers:
@@ -116,8 +148,9 @@ class Slots:
 
         With ``is_closed=True``, tasks that are already waiting to start are rejected too.
         """
-        self._is_closed = is_closed
-        self.grant()
+        with self._lock:
+            self._is_closed = is_closed
+            self._grant()
 
     def set_batching(self, name: str, *, is_batching: bool) -> bool:
         """Set whether a function with ``batch=`` claims whole batches, and return the previous setting."""
@@ -160,60 +193,86 @@ class Slots:
                 room = share - held_count if held_count <= share // 2 else 0  # refill in batches
             if self._is_held_back(function):
                 room = 1  # shows whether work is waiting, and is then put back
-            if now_s < function.left_to_others_until_s and not self._can_start(function):
-                room = 0
+            if now_s < function.left_to_others_until_s:
+                with self._lock:
+                    room = room if self._can_start(function) else 0
             limits |= dict.fromkeys(function.names, room * function.batch)
         if not any(limits.values()):
             total = 0
         batches = {name: self._by_name[name].batch for name in self.batches}
         return ClaimRequest(limit=total, limits=limits, batches=batches)
 
-    @asynccontextmanager
-    async def occupy(self, handler: Handler) -> AsyncIterator[bool]:
-        """Wait until the concurrency limit allows a task to run, and count it as running within the block.
+    @contextmanager
+    def join(self, handler: Handler, may_start: Callable[[], bool]) -> Iterator[Turn]:
+        """Put a task in the line for a slot. After the block, it leaves the line or frees its slot.
 
-        Yield ``False`` if the task may not start.
+        ``may_start`` is called when a slot is free, perhaps by that slot's thread. It must only read.
         """
         function = self._functions[id(handler.limits)]
-        loop = asyncio.get_running_loop()
-        granted: asyncio.Future[bool] = loop.create_future()
-        if not function.waiters:
-            function.waiting_since_s = time.monotonic()
-        function.waiters.append(granted)
-        self._waiting[function] = None
-        self.grant()
+        turn = Turn(self, function, may_start, asyncio.get_running_loop().create_future())
+        with self._lock:
+            function.waiters.append(turn)
+            if len(function.waiters) == 1:
+                function.waiting_since_s = time.monotonic()
+                self._waiting[function] = None
+                self._grant()
         try:
-            has_slot = await granted
-            started_s = loop.time()
-            yield has_slot
-            if has_slot and function.concurrency is None and not self._is_serial:
-                function.depth = _QUICK_DEPTH if loop.time() - started_s < _QUICK_S else _DEPTH
+            yield turn
         finally:
-            if not granted.cancelled():
-                self._add_running(function, -1)
-                self.grant()
+            with self._lock:
+                if turn.has_slot is None:
+                    self._leave_line(turn, has_slot=False)
+                self._free(turn)
+                self._grant()
+
+    def submit(self, turn: Turn, call: ThreadCall) -> None:
+        """Run a task's call on a thread as soon as it has a slot. If it is rejected, the result is ``False``."""
+        call.hand_over = partial(self.hand_over, turn, call.tenant)
+        with self._lock:
+            if turn.has_slot is None:
+                turn.call = call
+                return
+        self._start(turn, call)
+
+    def hand_over(self, turn: Turn, tenant: str | None) -> ThreadCall | None:
+        """Free a task's slot. Give it to the next task, if this thread can run that, and return its call.
+
+        In any other case, the event loop grants the slot when the task leaves ``join``.
+        """
+        with self._lock:
+            self._free(turn)
+            next_turn = self._find_next()
+            call = None if next_turn is None else next_turn.call
+            if next_turn is None or call is None or call.tenant != tenant:
+                return None
+            if self._is_closed or not next_turn.may_start():
+                return None
+            self._leave_line(next_turn, has_slot=True)
+            return call
 
     @contextmanager
     def running_long(self, handler: Handler) -> Iterator[None]:
         """Count the caller's task as a long one without a transaction. On SQLite, others run beside it."""
         function = self._functions[id(handler.limits)]
-        self._add_running_long(function, 1)
-        self.grant()
+        with self._lock:
+            self._add_running_long(function, 1)
+            self._grant()
         try:
             yield
         finally:
-            self._add_running_long(function, -1)
+            with self._lock:
+                self._add_running_long(function, -1)
 
     def reject_stuck_waiters(self) -> None:
         """Reject the tasks that wait behind long ones, so that another worker can start them."""
         if not self._running_long:
             return
         now_s = time.monotonic()
-        for function in list(self._waiting):
-            if now_s - function.waiting_since_s > LONG_S:
-                function.left_to_others_until_s = now_s + 2 * POLL_S
-                while function.waiters:
-                    self._wake_first(function, has_slot=False)
+        with self._lock:
+            for function in list(self._waiting):
+                if now_s - function.waiting_since_s > LONG_S:
+                    function.left_to_others_until_s = now_s + 2 * POLL_S
+                    self._reject_waiters(function)
 
     def leave_to_others(self, handler: Handler) -> None:
         """Claim none of a function's tasks for ``RECHECK_S``, unless one can start."""
@@ -221,28 +280,63 @@ class Slots:
 
     def grant(self) -> None:
         """Give the free slots to waiting tasks, and reject those that overdue threads hold back."""
-        for function in list(filter(self._is_held_back, self._waiting)):
-            while function.waiters:
-                self._wake_first(function, has_slot=False)
-        while ready := [function for function in self._waiting if self._can_start(function)]:
-            function = min(
-                ready,
-                key=lambda waiting_function: (
-                    waiting_function.running,
-                    waiting_function.last_start,
-                ),
-            )
-            function.last_start = next(self._starts)
-            function.waiting_since_s = time.monotonic()
-            self._wake_first(function, has_slot=not self._is_closed)
+        with self._lock:
+            self._grant()
 
-    def _wake_first(self, function: _FunctionSlots, *, has_slot: bool) -> None:
-        granted = function.waiters.popleft()
+    def _start(self, turn: Turn, call: ThreadCall) -> None:
+        if turn.has_slot:
+            self._threads.start(call)
+        else:
+            call.result.set_result(False)
+
+    # --- With the lock held
+
+    def _grant(self) -> None:
+        for function in list(filter(self._is_held_back, self._waiting)):
+            self._reject_waiters(function)
+        while (turn := self._find_next()) is not None:
+            self._decide(turn, has_slot=not self._is_closed and turn.may_start())
+
+    def _find_next(self) -> Turn | None:
+        """Return the waiting task that gets the next slot, if one is free."""
+        ready = filter(self._can_start, self._waiting)
+        function = min(ready, key=attrgetter("running", "last_start"), default=None)
+        return None if function is None else function.waiters[0]
+
+    def _reject_waiters(self, function: _FunctionSlots) -> None:
+        while function.waiters:
+            self._decide(function.waiters[0], has_slot=False)
+
+    def _decide(self, turn: Turn, *, has_slot: bool) -> None:
+        if turn.call is not None:  # after the lock is released, because starting a thread blocks
+            turn.granted.get_loop().call_soon(self._start, turn, turn.call)
+        self._leave_line(turn, has_slot=has_slot)
+        if not turn.granted.cancelled():
+            turn.granted.set_result(has_slot)
+
+    def _leave_line(self, turn: Turn, *, has_slot: bool) -> None:
+        function = turn.function
+        function.waiters.remove(turn)
         if not function.waiters:
             del self._waiting[function]
-        if not granted.cancelled():
-            granted.set_result(has_slot)
+        if has_slot:
+            function.last_start = next(self._starts)
+            function.waiting_since_s = time.monotonic()
             self._add_running(function, 1)
+            turn.started_ms = self._clock()
+        turn.has_slot = has_slot
+        turn.call = None
+
+    def _free(self, turn: Turn) -> None:
+        """Free a task's slot once, although both its thread and the event loop ask for that."""
+        if not turn.has_slot or turn.ended_ms is not None:
+            return
+        function = turn.function
+        turn.ended_ms = self._clock()
+        if function.concurrency is None and not self._is_serial:
+            is_quick = turn.ended_ms - turn.started_ms < _QUICK_S * 1000
+            function.depth = _QUICK_DEPTH if is_quick else _DEPTH
+        self._add_running(function, -1)
 
     def _is_held_back(self, function: _FunctionSlots) -> bool:
         return self._overdue.count_against_limit(function.name) >= PER_FUNCTION_MAX
