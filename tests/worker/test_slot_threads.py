@@ -107,7 +107,9 @@ async def test_a_thread_is_reused_only_after_a_clean_success(app_db, monkeypatch
     await until(lambda: not later[0].is_alive())  # it ends with its worker
 
 
-async def test_tenants_share_no_thread_and_leave_no_more_threads_than_slots(app_db, monkeypatch):
+async def test_tenants_share_no_thread_and_their_idle_threads_do_not_accumulate(
+    app_db, monkeypatch
+):
     monkeypatch.setattr(slot_threads, "_IDLE_S", NEVER_S)
     app = create_app(app_db, tenants=Tenants(current=TENANT.get, activate=activate))
     tenants_by_thread: dict[threading.Thread, set[str | None]] = {}

@@ -2,6 +2,7 @@
 
 import hmac
 import json
+import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
 from datetime import UTC, date, datetime, timedelta
@@ -335,6 +336,22 @@ def test_the_jobs_example_expires_an_order_unless_it_is_cancelled(shop, jobs_pag
         assert shop.column(Order.state) == ["new", "new"]
         harness.settle(after=timedelta(hours=2))
         assert shop.column(Order.state) == ["new", "expired"]
+
+
+def test_the_example_hook_resets_a_thread_local_value_between_jobs(shop, jobs_page):
+    page, current, inherited = jobs_page, threading.local(), []
+    page.run_sync("def reset_current_user", current=current)
+
+    @page["landed"].job
+    def log_in(db: Session, user: str) -> None:
+        inherited.append(vars(current).get("user"))
+        current.user = user
+
+    with shop.harness(page) as harness:
+        shop.enqueue(log_in, "ann")
+        shop.enqueue(log_in, "bob")
+        harness.settle()
+    assert inherited == [None, None]
 
 
 def test_the_schedules_example_reports_the_day_of_its_tick(shop, jobs_page):
