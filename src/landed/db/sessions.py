@@ -143,6 +143,7 @@ def _is_joined(session: Session) -> bool:
 # --- Deferred writes
 
 _DEFERRED: Final = "landed.soon"
+_HAS_LISTENERS: Final = "_landed_has_deferred_listeners"
 
 
 def run_in_sync_session(db: Any, work: Callable[[Session], T]) -> Any:
@@ -174,12 +175,8 @@ class DeferredEnqueue(Awaitable[T]):
         self._work = work
         self._requested_in = _innermost_transaction(session)
         self._executed_in: SessionTransaction | None = None
-        if _DEFERRED not in session.info:
-            session.info[_DEFERRED] = []
-            event.listen(session, "before_commit", run_deferred)
-            event.listen(session, "after_soft_rollback", _discard_deferred)
-            event.listen(session, "after_transaction_end", _discard_deferred_at_close)
-        session.info[_DEFERRED].append(self)
+        add_deferred_listeners(session)
+        session.info.setdefault(_DEFERRED, []).append(self)
 
     def __await__(self) -> Generator[Any, None, T]:
         return self._db.run_sync(self.execute).__await__()
@@ -216,6 +213,15 @@ class DeferredEnqueue(Awaitable[T]):
         return not _is_within(self._requested_in, rolled_back)
 
 
+def add_deferred_listeners(target: Session | type[Session]) -> None:
+    """Add the listeners for deferred writes, once. A class is cheaper, but must be Landed's own."""
+    if not hasattr(target, _HAS_LISTENERS):
+        event.listen(target, "before_commit", run_deferred)
+        event.listen(target, "after_soft_rollback", _discard_deferred)
+        event.listen(target, "after_transaction_end", _discard_deferred_at_close)
+        setattr(target, _HAS_LISTENERS, True)
+
+
 def _innermost_transaction(session: Session) -> SessionTransaction | None:
     return session.get_nested_transaction() or session.get_transaction()
 
@@ -233,9 +239,8 @@ def run_deferred(session: Session) -> None:
 
 
 def _discard_deferred(session: Session, rolled_back: SessionTransaction) -> None:
-    session.info[_DEFERRED] = [
-        deferred for deferred in session.info[_DEFERRED] if deferred.outlives(rolled_back)
-    ]
+    if writes := session.info.get(_DEFERRED):
+        session.info[_DEFERRED] = [write for write in writes if write.outlives(rolled_back)]
 
 
 def _discard_deferred_at_close(session: Session, ended: SessionTransaction) -> None:

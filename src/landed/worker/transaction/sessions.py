@@ -36,6 +36,7 @@ from landed.db.sessions import (
     COMMITTED,
     HANDLER_TX,
     WRITES,
+    add_deferred_listeners,
     is_flushing,
     run_deferred,
     write_bind,
@@ -318,6 +319,7 @@ Sessions = sessionmaker[Session] | async_sessionmaker[AsyncSession]
 """The application's session factory."""
 
 _OWN_BIND: Final = "landed.own_bind"
+_FINISH: Final = "landed.finish"
 _OPEN: Final[ContextVar[bool]] = ContextVar("landed_transaction_is_open", default=False)
 
 
@@ -403,23 +405,41 @@ def call_in_session(
 
         def before_commit(_: Session) -> None:
             if not session.in_nested_transaction():
+                run_deferred(session)
                 session.flush()
                 settings.close()
                 finish()
 
-        # As the last listener, so that Landed's checks also cover what the application's listeners do.
-        event.listen(session, "before_commit", before_commit)
         session.info[_OWN_BIND] = own_bind
         try:
-            session.commit()
+            _commit_with_last_listener(session, before_commit)
         except (Exception, SystemExit) as e:
             if COMMITTED not in session.info:
                 raise
             log_exception(
                 _LOGGER, e, "An after_commit listener failed. The transaction is committed."
             )
-        finally:
+
+
+def _commit_with_last_listener(session: Session, before_commit: Callable[[Session], None]) -> None:
+    """Commit, and call ``before_commit`` after the application's listeners, so that it covers their work."""
+    *_, last_listener = session.dispatch.before_commit
+    if last_listener is _finish:  # the usual case, which avoids the cost of adding a listener
+        session.info[_FINISH] = before_commit
+    else:
+        event.listen(session, "before_commit", before_commit)
+    try:
+        session.commit()
+    finally:
+        if last_listener is _finish:
+            session.info.pop(_FINISH, None)
+        else:
             event.remove(session, "before_commit", before_commit)
+
+
+def _finish(session: Session) -> None:
+    if before_commit := session.info.get(_FINISH):
+        before_commit(session)
 
 
 def _detach(session: Session) -> None:
@@ -431,13 +451,13 @@ def _detach(session: Session) -> None:
         session.info[COMMITTED] = True
 
 
-def _add_detach_listener(sessions: Any) -> Any:
-    """Return a copy of a session factory, whose sessions call ``_detach`` first after a commit."""
+def _add_handler_listeners(sessions: Any) -> Any:
+    """Return a copy of a session factory, with Landed's listeners. The original is unchanged (rule H230)."""
     if isinstance(sessions, type):
-        return _create_detaching_class(sessions)
+        return _create_handler_class(sessions)
     if isinstance(sessions, sessionmaker | async_sessionmaker):
         derived = copy.copy(sessions)
-        derived.class_ = _create_detaching_class(cast("Any", sessions.class_))
+        derived.class_ = _create_handler_class(cast("Any", sessions.class_))
         return derived
 
     def create(*args: Any, **options: Any) -> Any:  # sync_session_class may be any callable
@@ -449,16 +469,18 @@ def _add_detach_listener(sessions: Any) -> Any:
 
 
 @functools.cache
-def _create_detaching_class(base: Any) -> Any:
+def _create_handler_class(base: Any) -> Any:
     # A subclass, because the listeners of a class or a sessionmaker precede all of an instance's.
     derived: Any = type(base.__name__, (base,), {})
     if issubclass(base, Session):
         event.listen(derived, "after_commit", _detach, insert=True)
         add_guard_listeners(derived)
+        add_deferred_listeners(derived)
+        event.listen(derived, "before_commit", _finish)
         return derived
 
     def initialize(self: Any, *args: Any, sync_session_class: Any = None, **options: Any) -> None:
-        create = _add_detach_listener(sync_session_class or base.sync_session_class)
+        create = _add_handler_listeners(sync_session_class or base.sync_session_class)
         base.__init__(self, *args, sync_session_class=create, **options)
 
     derived.__init__ = initialize
@@ -592,7 +614,7 @@ def wrap_in_transaction(
     Raises:
         ConfigurationError: The function is async and the sessions are not, or the reverse.
     """
-    sessions = _add_detach_listener(session_factory(sessions, function.session_class))
+    sessions = _add_handler_listeners(session_factory(sessions, function.session_class))
     if isinstance(sessions, async_sessionmaker):
         if not function.is_async:
             raise _mismatch_error(function, "an async", "async def")
