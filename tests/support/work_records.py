@@ -189,7 +189,14 @@ def statements(engine):
 
     def note(_conn, _cursor, statement, *_rest):
         if not statement.startswith(
-            (f"SELECT {DURABLE}", "SELECT pg_catalog.set_config", "BEGIN", "COMMIT", "SAVEPOINT")
+            (
+                f"SELECT {DURABLE}",
+                f"SELECT pg_catalog.concat({DURABLE}",
+                "SELECT pg_catalog.set_config",
+                "BEGIN",
+                "COMMIT",
+                "SAVEPOINT",
+            )
         ):
             ran.append(statement)
 

@@ -28,7 +28,7 @@ _CHECKS: Final[WeakKeyDictionary[Connection, list[_Check]]] = WeakKeyDictionary(
 
 def prepare_checks(engine: Engine) -> None:
     """Add the listeners to one of Landed's own engines, before its first use."""
-    event.listen(engine, "before_cursor_execute", _on_statement, retval=True)
+    event.listen(engine, "before_cursor_execute", check_before_statement, retval=True)
     event.listen(engine, "commit", _on_commit)
     _ENGINES.add(engine)
 
@@ -41,7 +41,9 @@ def checking(
 ) -> Iterator[None]:
     """Call ``before_statement(sql, parameters)`` and ``before_commit()`` in the block. Both may raise."""
     if conn not in _CHECKS and conn.engine not in _ENGINES:
-        change_listener(event.listen, conn, "before_cursor_execute", _on_statement, retval=True)
+        change_listener(
+            event.listen, conn, "before_cursor_execute", check_before_statement, retval=True
+        )
         change_listener(event.listen, conn, "commit", _on_commit)
     checks = _CHECKS.setdefault(conn, [])
     check = _Check(before_statement, before_commit)
@@ -58,9 +60,10 @@ def check_statement(conn: Connection, statement: str, parameters: Any) -> None:
         check.before_statement(statement, parameters)
 
 
-def _on_statement(
+def check_before_statement(
     conn: Connection, _cursor: object, statement: str, parameters: Any, *_: object
 ) -> tuple[str, Any]:
+    """Run a connection's checks, as a ``before_cursor_execute`` listener."""
     check_statement(conn, statement, parameters)
     return statement, parameters
 

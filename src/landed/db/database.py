@@ -43,6 +43,7 @@ from landed.db.connection import (
     sparing_readers,
 )
 from landed.db.deadlines import Deadline, server_of
+from landed.db.direct import query_text
 from landed.db.engines import NEEDS_TRANSACTION, allowance_of, run_async, run_sync
 from landed.db.pools import Allowance, Priority, create_waiter
 
@@ -350,7 +351,7 @@ class Database:
                             settings = self._build_settings(
                                 lock_wait_s, by_key=by_key, is_slow_read=is_slow_read
                             )
-                            conn.exec_driver_sql(settings)
+                            query_text(conn, settings)
                             if by_key:
                                 conn.execution_options(**{BY_KEY: True})
                         result = work(context.on(conn))
@@ -425,10 +426,11 @@ class Database:
                 "enable_hashjoin",
                 "enable_mergejoin",
             ]
-        return f"SELECT {DURABLE}" + "".join(
-            f", pg_catalog.set_config('{name}', '{value}', true)"
+        changes = ", ".join(
+            f"pg_catalog.set_config('{name}', '{value}', true)"
             for name, value in {**settings, **dict.fromkeys(disabled, "off")}.items()
         )
+        return f"SELECT pg_catalog.concat({DURABLE}, {changes})"
 
 
 def _sleep(seconds: float) -> None:

@@ -39,6 +39,7 @@ from tests.log.conformance.suite.trial import expect, key, submit_all, write
 from tests.support.keyed import run_keyed
 from tests.support.logs_on_postgres import LogDatabase, dsn
 from tests.support.postgres import NOBODY
+from tests.worker.test_dispatcher import App
 
 PGBOUNCER = shutil.which("pgbouncer") or shutil.which("pgbouncer", path="/usr/sbin")
 
@@ -206,3 +207,23 @@ def test_asyncpg_works_behind_pgbouncer_with_the_settings_that_the_application_n
             assert post(0) == 0
             for _ in ("first requests", "retries"):
                 assert list(pool.map(post, range(24))) == list(range(24))
+
+
+@pytest.mark.skipif(PGBOUNCER is None, reason="no pgbouncer here: apt-get install pgbouncer")
+async def test_a_synchronous_job_has_one_transaction_behind_pgbouncer(
+    postgres_place: LogDatabase, tmp_path: Path
+) -> None:
+    database = postgres_place.new_database()
+    timeouts = []
+    with pooler(postgres_place, "postgres", tmp_path, database) as port:
+        url = f"postgresql://postgres@127.0.0.1:{port}/{database}"
+        app = App(url, "psycopg", connect_args={"prepare_threshold": None})
+
+        @app.landed.job(timeout=45)
+        def read(db: Session, n: int) -> None:
+            timeouts.append(db.scalar(text("SHOW statement_timeout")))
+
+        async with app.started():
+            await app.enqueue(read, *range(24))
+            await app.landed.worker().run_until_idle()
+    assert timeouts == ["45s"] * 24

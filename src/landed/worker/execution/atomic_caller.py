@@ -34,18 +34,9 @@ from functools import cache, partial
 from typing import Any, Final
 from uuid import UUID
 
+from msgspec import json
 from msgspec.structs import replace
-from sqlalchemy import (
-    ARRAY,
-    Connection,
-    TextualSelect,
-    Uuid,
-    bindparam,
-    column,
-    delete,
-    false,
-    text,
-)
+from sqlalchemy import Connection, delete, false, text
 from sqlalchemy.exc import DBAPIError, SQLAlchemyError
 from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker
 from sqlalchemy.orm import Session
@@ -66,6 +57,7 @@ from landed.db.connection import (
 )
 from landed.db.database import Database
 from landed.db.deadlines import Deadline, current_deadline
+from landed.db.direct import query_text
 from landed.db.pools import in_greenlet
 from landed.db.tables import tasks as task_rows
 from landed.worker.definitions.attempt_scope import HandlerError
@@ -410,24 +402,11 @@ async def run_discarded(
 # --- Landed's statements in a handler's transaction
 
 _SETTINGS: Final = ("role", "search_path")
-_SAVE_SETTINGS: Final = ", ".join(
-    f"pg_catalog.set_config('landed.{name}', pg_catalog.current_setting('{name}'), true)"
-    for name in _SETTINGS
-)
 _CURRENT: Final = ", ".join(f"pg_catalog.current_setting('{name}')" for name in _SETTINGS)
-# RESET ALL clears the saved values. Both settings then stay as the function has left them.
-_INITIAL: Final = ", ".join(
-    f"coalesce(nullif(pg_catalog.current_setting('landed.{name}'), ''), "
-    f"pg_catalog.current_setting('{name}'))"
-    for name in _SETTINGS
-)
-# These statements return one declared column, because the driver and SQLAlchemy describe each column in
-# Python. So the settings are changed in a condition, which is always true and is evaluated first.
-_READ_SETTINGS: Final = text(
-    f"SELECT CASE WHEN ({_CURRENT}) <> ({_INITIAL}) THEN ARRAY[{_CURRENT}, {_INITIAL}] END"
-    f" WHERE pg_catalog.concat({DURABLE}) IS NOT NULL"
-).columns(column("changed"))
-"""Makes the commit durable, and reads the current and the initial settings if they differ."""
+_READ_SETTINGS: Final = f"SELECT pg_catalog.json_build_array({_CURRENT}, {DURABLE})::text"
+"""Reads the settings, and makes the commit durable."""
+_MARK_TASK: Final = f"landed.landed_begin(:task, :token, {DATABASE_CLOCK})"
+_MARK_BATCH: Final = f"landed.landed_begin_batch(:tasks, :token, {DATABASE_CLOCK})"
 # A transaction is recognized by its age, because a pooler hides the id of its process.
 _OWN_STATEMENT: Final = """
 SELECT 1 FROM pg_catalog.pg_stat_activity
@@ -455,6 +434,7 @@ class CallTransaction(ABC):
 
     def __init__(self, db: AppConnection) -> None:
         self._db = db
+        self._initial_settings: dict[str, str] = {}
 
     @abstractmethod
     def begin(self, timeout_s: float) -> bool:
@@ -468,19 +448,20 @@ class CallTransaction(ABC):
         del is_repeated
         return previous
 
-    def configure(self, timeout_s: float) -> None:
-        """Set the transaction's timeouts, and remember its role and search path."""
-        if is_postgres(self._db.conn.dialect):
-            self._db.conn.exec_driver_sql(f"SELECT {self._build_settings(timeout_s)}")
+    def configure(self, timeout_s: float, mark: str = "NULL", **ids: UUID | list[UUID]) -> Any:
+        """Set a PostgreSQL transaction's timeouts, and remember its role and search path.
 
-    def _build_settings(self, timeout_s: float) -> str:
+        The same statement evaluates the SQL expression ``mark``, whose parameters are ``ids``. Return its
+        value, decoded from JSON.
+        """
+        conn = self._db.conn
+        if not is_postgres(conn.dialect):
+            return None
         # In a test's transaction, timeouts would outlast the function.
-        is_test = self._db.conn.in_nested_transaction()
-        timeout_ms = max(1, int(timeout_s * 1000))
-        timeouts = () if is_test else ("statement_timeout", "idle_in_transaction_session_timeout")
-        return _SAVE_SETTINGS + "".join(
-            f", pg_catalog.set_config('{name}', '{timeout_ms}', true)" for name in timeouts
-        )
+        timeout_ms = None if conn.in_nested_transaction() else max(1, int(timeout_s * 1000))
+        values = json.decode(query_text(conn, _build_first_query(timeout_ms, mark), **ids))
+        self._initial_settings = dict(zip(_SETTINGS, values, strict=False))
+        return values[-1]
 
     def finish(self) -> None:
         """Complete the bookkeeping after the function has returned.
@@ -488,13 +469,12 @@ class CallTransaction(ABC):
         This fails if the function left the transaction unusable.
         """
         conn = self._db.conn
-        changed = conn.scalar(_READ_SETTINGS) if is_postgres(conn.dialect) else None
-        if not changed:
+        values = json.decode(query_text(conn, _READ_SETTINGS)) if is_postgres(conn.dialect) else ()
+        current = dict(zip(_SETTINGS, values, strict=False))
+        if current == self._initial_settings:
             self._complete()
             return
-        current = dict(zip(_SETTINGS, changed[: len(_SETTINGS)], strict=True))
-        initial = dict(zip(_SETTINGS, changed[len(_SETTINGS) :], strict=True))
-        conn.execute(_WRITE_SETTINGS, {**initial, "is_local": False})
+        conn.execute(_WRITE_SETTINGS, {**self._initial_settings, "is_local": False})
         self._complete()
         conn.execute(_WRITE_SETTINGS, {**current, "is_local": True})
 
@@ -569,14 +549,11 @@ class Invocation:
 
 
 @cache
-def _prepare_begin(settings: str, *, is_batch: bool) -> TextualSelect:
-    function = "landed_begin_batch" if is_batch else "landed_begin"
-    sql = (
-        f"SELECT landed.{function}(:task, :token, {DATABASE_CLOCK})"
-        f" WHERE pg_catalog.concat({settings}) IS NOT NULL"
-    )
-    task = bindparam("task", type_=ARRAY(Uuid)) if is_batch else bindparam("task", type_=Uuid)
-    return text(sql).bindparams(task, bindparam("token", type_=Uuid)).columns(column("marked"))
+def _build_first_query(timeout_ms: int | None, mark: str) -> str:
+    """Build a query for a JSON array that starts with the settings and ends with the value of ``mark``."""
+    names = ("statement_timeout", "idle_in_transaction_session_timeout") if timeout_ms else ()
+    timeouts = [f"pg_catalog.set_config('{name}', '{timeout_ms}', true)" for name in names]
+    return f"SELECT pg_catalog.json_build_array({', '.join([_CURRENT, *timeouts, mark])})::text"
 
 
 class TaskTransaction(CallTransaction):
@@ -604,12 +581,12 @@ class TaskTransaction(CallTransaction):
         if not is_postgres(db.conn.dialect):
             return tasks.mark_done(db, ids[0], token)
         is_test = db.conn.in_nested_transaction()  # such a transaction never commits
-        is_batch = len(ids) > 1
-        statement = _prepare_begin(self._build_settings(timeout_s), is_batch=is_batch)
-        marked = db.conn.scalar(statement, {"task": ids if is_batch else ids[0], "token": token})
-        if is_batch and marked:
-            marked_ids = set(marked)
-            self._batch[:] = [task for task in self._batch if task.row.task_id in marked_ids]
+        if len(ids) == 1:
+            marked = self.configure(timeout_s, _MARK_TASK, task=ids[0], token=token)
+        else:
+            marked = set(self.configure(timeout_s, _MARK_BATCH, tasks=ids, token=token) or ())
+            if marked:
+                self._batch[:] = [task for task in self._batch if str(task.row.task_id) in marked]
         self._ends_at_commit = bool(marked) and not is_test
         return bool(marked)
 

@@ -1,0 +1,156 @@
+"""A shortcut for the queries that begin and end Landed's PostgreSQL transactions.
+
+psycopg sends ``BEGIN`` in a round trip of its own. It releases the GIL several times in each round trip, and
+each release can switch threads. One blocking call of libpq sends ``BEGIN`` with the query, and releases the
+GIL once. It prepares nothing, so it works behind a pooler. A deadline ends it by shutting its socket down.
+
+The shortcut bypasses SQLAlchemy and psycopg's cursors, so it is taken only if the application has customized
+neither (rule H231). Either way, a query is sent once, and SQLAlchemy handles its error (rule H232).
+"""
+
+from __future__ import annotations
+
+import threading
+from functools import lru_cache
+from typing import Any, Final, NoReturn
+from uuid import UUID
+
+from greenlet import getcurrent
+from sqlalchemy import ARRAY, Connection, TextualSelect, Uuid, bindparam, column, text
+
+from landed.db.checks import check_before_statement
+from landed.db.deadlines import restart_before_statement
+
+_OWN_LISTENERS: Final = (check_before_statement, restart_before_statement)
+"""The ``before_cursor_execute`` listeners of Landed's own engines. They need no cursor."""
+_KNOWN_PACKAGES: Final = ("psycopg", "django", "landed")
+
+
+def query_text(conn: Connection, sql: str, **ids: UUID | list[UUID]) -> str:
+    """Run a query in the connection's transaction, and return its only value, which must be a text.
+
+    ``ids`` are the values of its ``:name`` parameters. No name may be the beginning of another.
+    """
+    if not _can_send_directly(conn):
+        are_lists = {name: isinstance(value, list) for name, value in ids.items()}
+        return str(conn.scalar(_build_query(sql, **are_lists), ids))
+    for name, value in ids.items():
+        sql = sql.replace(f":{name}", _format_literal(value))
+    for listener in _OWN_LISTENERS:
+        listener(conn, None, sql, None)
+    psycopg = conn.dialect.loaded_dbapi
+    try:
+        return _send(psycopg, conn.connection.dbapi_connection, sql)
+    except psycopg.Error as e:
+        _raise_through_sqlalchemy(conn, sql, e)
+
+
+@lru_cache(256)
+def _build_query(sql: str, **are_lists: bool) -> TextualSelect:
+    parameters = (
+        bindparam(name, type_=ARRAY(Uuid)) if is_list else bindparam(name, type_=Uuid)
+        for name, is_list in are_lists.items()
+    )
+    # With a declared column, SQLAlchemy describes the result only once.
+    return text(sql).bindparams(*parameters).columns(column("value"))
+
+
+# --- When the shortcut applies
+
+
+def _can_send_directly(conn: Connection) -> bool:
+    dialect = conn.dialect
+    return (
+        dialect.driver == "psycopg"
+        and not dialect.is_async
+        and _can_block()
+        and conn.in_transaction()
+        and not conn.invalidated
+        and _has_only_own_listeners(conn)
+        and _has_default_behavior(conn.connection.dbapi_connection)
+    )
+
+
+def _can_block() -> bool:
+    """Return whether a wait in libpq delays no signal handler, and no greenlet of gevent or eventlet."""
+    return threading.current_thread() is not threading.main_thread() and getcurrent().parent is None
+
+
+def _has_only_own_listeners(conn: Connection) -> bool:
+    events = conn.dispatch
+    listeners = (
+        *events.before_execute,
+        *events.before_cursor_execute,
+        *conn.dialect.dispatch.do_execute,
+        *events.after_cursor_execute,
+        *events.after_execute,
+    )
+    return listeners == _OWN_LISTENERS
+
+
+def _has_default_behavior(driver: Any) -> bool:
+    """Return whether psycopg would begin with a plain ``BEGIN``, and call no code of the application."""
+    return (
+        _is_known_class(driver.__class__)
+        and _is_known_class(driver.connection.__class__)  # under Django, `driver` is a proxy
+        and _is_known_class(driver.cursor_factory)
+        and not driver.autocommit
+        and (driver.isolation_level, driver.read_only, driver.deferrable) == (None, None, None)
+    )
+
+
+def _is_known_class(kind: object) -> bool:
+    return isinstance(kind, type) and kind.__module__.partition(".")[0] in _KNOWN_PACKAGES
+
+
+# --- The shortcut
+
+
+def _format_literal(value: UUID | list[UUID]) -> str:
+    """Return an SQL literal, because a message with two statements cannot have parameters."""
+    if isinstance(value, list):
+        return "'{" + ",".join(item.hex for item in value) + "}'"
+    return f"'{value.hex}'"
+
+
+def _send(psycopg: Any, driver: Any, sql: str) -> str:
+    """Run a query through libpq, preceded by ``BEGIN`` unless the transaction has begun."""
+    pgconn = driver.pgconn
+    status = pgconn.transaction_status
+    if status == psycopg.pq.TransactionStatus.ACTIVE:  # libpq would discard that command's result
+        raise psycopg.OperationalError("another command is already in progress")
+    if status == psycopg.pq.TransactionStatus.IDLE:
+        sql = f"BEGIN; {sql}"
+    result = pgconn.exec_(sql.encode("ascii"))
+    if result.status != psycopg.pq.ExecStatus.TUPLES_OK:
+        raise _build_error(psycopg, result, "utf-8" if driver.closed else driver.info.encoding)
+    value: bytes = result.get_value(0, 0)
+    return value.decode("ascii" if value.isascii() else driver.info.encoding)
+
+
+def _build_error(psycopg: Any, result: Any, encoding: str) -> Exception:
+    """Return psycopg's exception for a failed result. That of a lost connection has no SQLSTATE."""
+    fields = psycopg.pq.DiagnosticField
+    state = (result.error_field(fields.SQLSTATE) or b"").decode()
+    message = result.error_field(fields.MESSAGE_PRIMARY) or result.error_message
+    try:
+        error_class = psycopg.errors.lookup(state)
+    except KeyError:
+        error_class = psycopg.DatabaseError if state else psycopg.OperationalError
+    error: Exception = error_class(message.decode(encoding, "replace"))
+    vars(error)["sqlstate"] = state or None
+    return error
+
+
+def _raise_through_sqlalchemy(conn: Connection, sql: str, error: Exception) -> NoReturn:
+    """Make SQLAlchemy wrap an error, call the ``handle_error`` listeners, and discard a lost connection.
+
+    It does so only while it executes a statement. A parameter raises the error, so nothing is sent.
+    """
+
+    def fail() -> NoReturn:
+        raise error
+
+    statement = text(f"{sql} -- :failed").bindparams(bindparam("failed", callable_=fail))
+    conn.execute(statement, execution_options={"compiled_cache": None})
+    raise error
