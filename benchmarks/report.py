@@ -15,19 +15,35 @@ HERE = Path(__file__).parent
 PUBLISHED = HERE / "published.json"
 HEADINGS = ("Measure", "Landed", "Compared with", "Ratio", "CPU ratio")
 SUMMARY = (
-    "`def` jobs",
-    "`def` jobs, two processes each",
-    "Django jobs",
-    "Django jobs, two processes each",
-    "Django jobs with `batch=50`",
-    "`def` effects that take 300 ms, 8 at once (the default)",
-    "Async effects that take 300 ms, 200 at once",
-    "Webhook intake, 32 senders",
-    "An aggregate's commands, 10 threads",
-    "Requests with `landed.run`",
-    "Requests with `@landed.once`",
+    ("`def` jobs, two processes each", "Celery", "2 and 2"),
+    ("`def` jobs", "Celery", "1 and {cores}"),
+    ("`def` jobs, one process each", "procrastinate", "1 and 1"),
+    ("Django jobs, two processes each", "Celery", "2 and 2"),
+    ("Django jobs", "Celery", "1 and {cores}"),
+    ("Django jobs, one process each", "django-tasks", "1 and 1"),
+    ("Django jobs with `batch=50`", "Celery", "1 and {cores}"),
+    ("Async jobs without `batch=`", "pgqueuer", "1 and 1"),
+    ("Async jobs without `batch=`", "DBOS", "1 and 1"),
+    ("`def` effects that take 300 ms, 8 at once (the default)", "Celery with 8 threads", "1 and 1"),
+    ("Async effects that take 300 ms, 200 at once", "Celery with 200 threads", "1 and 1"),
+    ("Webhook intake, 32 senders", "hand-written", "1 and 1"),
+    ("Checkouts, from the webhook to the email", "hand-written", "1 and 1"),
+    ("An aggregate's commands, 10 threads", "eventsourcing", "1 and 1"),
+    ("Requests with `landed.run`", "hand-written", "1 and 1"),
+    ("Requests with `@landed.once`", "hand-written", "1 and 1"),
 )
-"""The measures in the project's README, each with its first comparison."""
+"""The rows of the project's README: the title, the other side, and the processes that do each side's work.
+
+A supervising parent is not counted. By default, Celery starts one process for each core.
+"""
+SUMMARY_HEADINGS = (
+    "",
+    "Landed, per second",
+    "Compared with",
+    "Processes, Landed and other",
+    "Rate ratio",
+    "CPU ratio",
+)
 GENERATED = re.compile(r"(?<=<!-- generated -->\n).*?(?=<!-- end generated -->)", re.DOTALL)
 
 
@@ -76,10 +92,11 @@ class Row:
             format_ratios(self.ratios("cpu_ms")),
         )
 
-    def summary_cells(self) -> tuple[str, ...]:
+    def summary_cells(self, processes: str) -> tuple[str, ...]:
+        title = re.sub(r", \w+ process(es)? each$", "", self.title)
         rate = number(median(one.value for one in self.own))
         ratios = (number(median(self.ratios(name))) for name in Sample._fields)
-        return (self.title, rate, self.against, *ratios)
+        return (title, rate, self.against, processes, *ratios)
 
     def _format_side(self, samples: list[Sample]) -> str:
         value = median(one.value for one in samples)
@@ -132,9 +149,12 @@ class Results:
 
     def summary(self) -> str:
         """Return the short table for the project's README."""
-        rows = [next(row for row in self.rows if row.title == title) for title in SUMMARY]
-        headings = ("", "Landed, per second", "Compared with", "Rate ratio", "CPU ratio")
-        return format_table(headings, [row.summary_cells() for row in rows])
+        rows = {(row.title, row.against): row for row in self.rows}
+        cells = [
+            rows[title, against].summary_cells(processes.format(cores=self.conditions["cores"]))
+            for title, against, processes in SUMMARY
+        ]
+        return format_table(SUMMARY_HEADINGS, cells)
 
     def text(self) -> str:
         lines = [
