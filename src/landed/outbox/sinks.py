@@ -10,6 +10,7 @@ import inspect
 import json
 import logging
 import operator
+import time
 from collections import OrderedDict
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
@@ -168,6 +169,13 @@ class AsyncSink(Protocol):
 # --- Application sinks
 
 
+class _SyncCall:
+    """One call of a synchronous sink."""
+
+    timed_out_s: float | None = None
+    """The monotonic time at which its caller stopped waiting."""
+
+
 class CustomSink:
     """A wrapper around a message destination that the application implements itself (a ``Sink``).
 
@@ -188,6 +196,8 @@ class CustomSink:
         self._sink = sink
         self._threads = threads
         self._executor: ThreadPoolExecutor | None = None
+        self._running: set[_SyncCall] = set()
+        """Only a call's own thread adds and removes it."""
         # A property may need a connection that the sink does not have yet.
         window = inspect.getattr_static(sink, "dedup_window", None)
         if window is not None and not isinstance(window, property | cached_property):
@@ -201,6 +211,17 @@ class CustomSink:
         except ConfigurationError:  # it decides only about a log line
             return None
 
+    @property
+    def overdue_s(self) -> float:
+        """The seconds by which the oldest running call has exceeded its timeout, or 0 if none has."""
+        return max(self._list_overdue_s(), default=0.0)
+
+    def _list_overdue_s(self) -> list[float]:
+        calls = self._running.copy()
+        return [
+            time.monotonic() - call.timed_out_s for call in calls if call.timed_out_s is not None
+        ]
+
     def _parse_window(self) -> float | None:
         window = getattr(self._sink, "dedup_window", None)
         if window is None:
@@ -212,6 +233,13 @@ class CustomSink:
 
         If the sink returns an invalid value, the result is ``NotDelivered``.
         """
+        if len(self._running) >= self._threads and len(self._list_overdue_s()) >= self._threads:
+            # Waiting for a thread would use up the retries of a message that was never sent.
+            return NotDelivered(
+                f"An earlier call of {type(self._sink).__name__}.send is still running after its "
+                "timeout. Give its client a timeout, and restart the worker.",
+                kind="unavailable",
+            )
         result = await self._call(self._sink.send, message)
         if isinstance(result, NotDelivered) and result.kind not in get_args(FailureKind):
             return NotDelivered(f"{result.error} (kind must be one of {get_args(FailureKind)})")
@@ -240,9 +268,20 @@ class CustomSink:
             return await self._finish(method(*args))
         if self._executor is None:
             self._executor = ThreadPoolExecutor(self._threads, thread_name_prefix="landed sink")
-        result = await asyncio.get_running_loop().run_in_executor(
-            self._executor, self._call_sync, method, *args
-        )
+        call = _SyncCall()
+
+        def run() -> Any:
+            self._running.add(call)
+            try:
+                return self._call_sync(method, *args)
+            finally:
+                self._running.remove(call)
+
+        try:
+            result = await asyncio.get_running_loop().run_in_executor(self._executor, run)
+        except asyncio.CancelledError:
+            call.timed_out_s = time.monotonic()
+            raise
         return await self._finish(result) if inspect.isawaitable(result) else result
 
 

@@ -378,6 +378,10 @@ class _CurrentSink:
     def dedup_window_s(self) -> float | None:
         return getattr(self._topic.sink, "dedup_window_s", None)
 
+    @property
+    def overdue_s(self) -> float:
+        return getattr(self._topic.sink, "overdue_s", 0.0)
+
     async def send(self, message: OutgoingMessage) -> SendResult:
         self._topic.load(ENVIRON)
         assert self._topic.sink is not None

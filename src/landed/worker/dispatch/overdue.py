@@ -23,6 +23,8 @@ PER_TENANT_MAX: Final = 4
 PER_FUNCTION_MAX: Final = 8
 RECHECK_S: Final = 5.0
 """How often a worker checks whether the work that its overdue threads hold back is still waiting."""
+STUCK_S: Final = 60.0
+"""A thread that is overdue for this long is not expected to end."""
 _PATIENCE_TIMEOUTS: Final = 8
 _POLL_S: Final = 0.05
 

@@ -21,6 +21,7 @@ from landed.db.database import Database
 from landed.worker.dispatch.overdue import (
     PER_FUNCTION_MAX,
     RECHECK_S,
+    STUCK_S,
     OverdueThreads,
     needs_incident,
 )
@@ -31,10 +32,8 @@ from landed.worker.execution.loaded_task import LoadedTask
 from landed.worker.execution.slots import Slots
 from landed.worker.store.claims import Claim
 
-_STUCK_S: Final = 60.0
-"""An atomic function that is overdue for this long is not expected to end."""
 _RECORD_STUCK_S: Final = 2.0
-"""How long a shutdown waits to record such functions."""
+"""How long a shutdown waits to record the functions that are stuck."""
 
 
 class OverdueCalls:
@@ -129,4 +128,4 @@ class OverdueCalls:
                     await self._database.transact(record)
 
     def _find_stuck(self) -> list[Invocation]:
-        return [call for call in self._timed_out if time.monotonic() - call.due_s >= _STUCK_S]
+        return [call for call in self._timed_out if time.monotonic() - call.due_s >= STUCK_S]
