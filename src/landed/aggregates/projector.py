@@ -383,7 +383,7 @@ class Projector:
         )
         self._handler = Handler(name=self.name, function=runtime.wrap_handler(spec, _call_work))
         self._is_async = spec.is_async
-        self._timeout_s = definition.limits.timeout_s or TIMEOUT_S
+        self.timeout_max_s = definition.limits.timeout_s or TIMEOUT_S
         self._guard = CrashGuard(definition.name, database)
         self._threads = OverdueThreads()
         self._overdue_span = range(0)
@@ -408,7 +408,7 @@ class Projector:
 
     async def run_alone(self) -> int:
         """Apply the next page before the worker starts other work, if it may have killed a process."""
-        return await self._guard.run_trial(self.run_once, self._timeout_s)
+        return await self._guard.run_trial(self.run_once, self.timeout_max_s)
 
     async def run_once(self) -> int:
         """Apply the next page of the feed, and return the number of entries, or 0 if there was none."""
@@ -709,7 +709,7 @@ class Projector:
             else range(self._cursor.state.after, until)
         )
         cause = Cause(kind="projection", id=self._definition.name, tenant=tenant)
-        timeout_s = self._timeout_s
+        timeout_s = self.timeout_max_s
         invocation = Invocation(
             self._handler,
             HandlerCall(argument=work, cause=cause, subject=self.name, span={}),

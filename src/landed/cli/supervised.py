@@ -1,7 +1,7 @@
 """A child of ``landed worker --processes``, and its channel to the parent in supervisor.py.
 
 A child reports ``imported``, ``started``, ``stuck``, ``draining`` and ``stopping``. The parent sends
-``retire`` to a stuck child, ``stop`` for its first signal, and ``cancel`` for its second. It requests a probe
+``retire`` to a stuck or unresponsive child, ``stop`` for its first signal, and ``cancel`` for its second. It requests a probe
 or the metrics with ``get``, and receives a ``reply``.
 """
 
@@ -73,6 +73,7 @@ class Parent:
 
     def __init__(self, channel: Channel) -> None:
         self.channel = channel
+        self.has_reported_stuck = False
         self._pages: Mapping[str, AdminPage] = {}
         self._responses: dict[str, asyncio.Task[None]] = {}
 
@@ -99,6 +100,7 @@ class Parent:
     def on_event(self, name: str, fields: Mapping[str, object]) -> None:
         """Report those of the worker's events on which the parent acts."""
         if name == "worker.stuck":
+            self.has_reported_stuck = True
             self.channel.send("stuck", fields["function"])
         elif name == "worker.draining":
             self.channel.send("draining", fields["seconds"])

@@ -25,6 +25,7 @@ from landed.cli.app import EXIT_FAILED, EXIT_MISUSED
 from landed.cli.supervised import PARENT_VARIABLE, Channel
 
 _TICK_S: Final = 0.2
+_TICK_MAX_S: Final = 1.0
 _BACKOFF_MIN_S: Final = 0.5
 _BACKOFF_MAX_S: Final = 30.0
 _STABLE_S: Final = 60.0
@@ -32,14 +33,28 @@ _STABLE_S: Final = 60.0
 _CHECK_S: Final = 10.0
 """The pause between two checks of the children's liveness."""
 _RESPONSE_S: Final = 30.0
+"""A child that has not responded to a check for this long is replaced."""
 _EXIT_S: Final = 15.0
 """Seconds after its grace period at which a child is killed. Unless it is blocked, it exits sooner."""
+
+
+class _Clock:
+    """The time for which the parent has run. It omits a suspension, which may have stopped the children too."""
+
+    def __init__(self) -> None:
+        self.now_s = 0.0
+
+    async def tick(self) -> None:
+        started_s = time.monotonic()
+        await asyncio.sleep(_TICK_S)
+        self.now_s += min(time.monotonic() - started_s, _TICK_MAX_S)
 
 
 class _Child:
     """A worker process, and what it has reported."""
 
-    def __init__(self) -> None:
+    def __init__(self, clock: _Clock) -> None:
+        self._clock = clock
         own, theirs = socket.socketpair()
         with theirs:
             self.process = subprocess.Popen(  # noqa: S603  # this process's own command line
@@ -47,16 +62,20 @@ class _Child:
                 env={**os.environ, PARENT_VARIABLE: f"{os.getpid()}:{theirs.fileno()}"},
                 pass_fds=[theirs.fileno()],
             )
-        self.created_s = time.monotonic()
+        self.created_s = self._clock.now_s
         self.has_imported = False
         self.has_started = False
         self.has_stopped_claiming = False
         self.banner = ""
         self.stuck_function: str | None = None
         self._grace_s = 0.0
+        self._work_max_s = 0.0
+        """The longest timeout of its functions, with the grace period. A call may hold the GIL for that long."""
+        self._checked_s = 0.0
+        """The time of the latest request for its liveness."""
         self._stopped_s = math.inf
         self._drained_s = math.inf
-        """The latest monotonic time at which a retiring child stops by itself."""
+        """The latest time at which a retiring child stops by itself."""
         self._cancelled_s = math.inf
         self._replies: dict[str, asyncio.Future[Reply | None]] = {}
         self._channel = Channel(own)
@@ -66,19 +85,19 @@ class _Child:
         match message:
             case ["imported"]:
                 self.has_imported = True
-            case ["started", banner, grace_s]:
+            case ["started", banner, grace_s, work_max_s]:
                 self.has_started = True
                 self.banner = banner
+                self._work_max_s = work_max_s
                 self._grace_s = grace_s
             case ["stuck", function]:
                 self.stuck_function = function
             case ["draining", seconds]:
-                self.has_stopped_claiming = True
-                self._drained_s = time.monotonic() + seconds
+                self._drained_s = self._clock.now_s + seconds
             case ["stopping", grace_s]:
                 self.has_stopped_claiming = True
                 self._grace_s = grace_s
-                self._stopped_s = time.monotonic()
+                self._stopped_s = self._clock.now_s
             case ["reply", path, status, body, content_type]:
                 self._replies.pop(path).set_result(Reply(HTTPStatus(status), body, content_type))
             case _:
@@ -88,25 +107,34 @@ class _Child:
     def is_stopping(self) -> bool:
         return min(self._stopped_s, self._drained_s) < math.inf
 
+    @property
+    def is_unresponsive(self) -> bool:
+        """Whether its event loop is blocked. The check needs no database, so an outage does not cause this."""
+        return "/healthz" in self._replies and self._clock.now_s > self._checked_s + _RESPONSE_S
+
     def retire(self) -> None:
-        self._drained_s = time.monotonic()
+        self.has_stopped_claiming = True  # at the latest when its event loop runs again
+        self._drained_s = self._clock.now_s + self._work_max_s
         self._channel.send("retire")
 
     def stop(self) -> None:
         if self._stopped_s < math.inf:
             return
-        self._stopped_s = time.monotonic()
+        self._stopped_s = self._clock.now_s
         self._channel.send("stop")
         if not self.has_imported:  # it reads no messages yet, and has no work to finish
             self.process.terminate()
 
     def cancel(self) -> None:
-        self._cancelled_s = time.monotonic()
+        self._cancelled_s = self._clock.now_s
         self._channel.send("cancel")
 
     def kill_if_overdue(self) -> None:
         stopped_s = min(self._stopped_s, self._drained_s)
-        if time.monotonic() > min(stopped_s + self._grace_s, self._cancelled_s) + _EXIT_S:
+        due_s = min(stopped_s + self._grace_s, self._cancelled_s)
+        if self.is_unresponsive:  # also while it waits for its turn to retire
+            due_s = min(due_s, self._checked_s + _RESPONSE_S + self._work_max_s)
+        if self._clock.now_s > due_s + _EXIT_S:
             self.process.kill()
 
     def request(self, path: str) -> asyncio.Future[Reply | None]:
@@ -117,6 +145,8 @@ class _Child:
         if path not in self._replies:
             self._replies[path] = asyncio.get_running_loop().create_future()
             self._channel.send("get", path)
+            if path == "/healthz":
+                self._checked_s = self._clock.now_s
         return self._replies[path]
 
     def close(self) -> None:
@@ -135,6 +165,7 @@ class Supervisor:
             "/readyz": self._check_readiness,
         }
         self._count = count
+        self._clock = _Clock()
         self._on_event = on_event
         self._children: list[_Child] = []
         self._has_started = False
@@ -152,15 +183,18 @@ class Supervisor:
             if not self._is_stopping:
                 self._retire_stuck_child()
                 self._start_missing_child()
-            await asyncio.sleep(_TICK_S)
+            await self._clock.tick()
             for child in self._children.copy():
                 self._check_child(child)
         watcher.cancel()
         return self._status
 
     def _retire_stuck_child(self) -> None:
-        stuck = next((child for child in self._children if child.stuck_function), None)
-        if stuck is not None and not any(child.is_stopping for child in self._children):
+        # An unresponsive child goes first, because one with a stuck thread still does other work.
+        candidates = [child for child in self._children if child.is_unresponsive]
+        candidates += [child for child in self._children if child.stuck_function]
+        if candidates and not any(child.is_stopping for child in self._children):
+            stuck = candidates[0]
             fields = {"pid": stuck.process.pid, "function": stuck.stuck_function}
             self._on_event("process.retiring", fields)
             stuck.retire()
@@ -170,10 +204,10 @@ class Supervisor:
         wanted = self._count if self._has_started else 1
         if any(child.has_stopped_claiming for child in self._children):
             wanted += 1
-        if len(self._children) >= wanted or time.monotonic() < self._next_start_s:
+        if len(self._children) >= wanted or self._clock.now_s < self._next_start_s:
             return
         try:
-            child = _Child()
+            child = _Child(self._clock)
         except OSError as error:  # a lack of memory must not end the other children
             if not self._has_started:
                 raise
@@ -201,7 +235,7 @@ class Supervisor:
             self._status = max(status, EXIT_FAILED)
             self._stop()
         elif not child.is_stopping:
-            if child.has_started and time.monotonic() - child.created_s > _STABLE_S:
+            if child.has_started and self._clock.now_s - child.created_s > _STABLE_S:
                 self._backoff_s = 0.0
             fields["backoff_s"] = self._back_off()
         self._on_event("process.exited", fields)
@@ -215,7 +249,7 @@ class Supervisor:
 
     def _back_off(self) -> float:
         self._backoff_s = min(2 * self._backoff_s or _BACKOFF_MIN_S, _BACKOFF_MAX_S)
-        self._next_start_s = time.monotonic() + self._backoff_s
+        self._next_start_s = self._clock.now_s + self._backoff_s
         return self._backoff_s
 
     def _on_signal(self) -> None:
@@ -244,7 +278,7 @@ class Supervisor:
         return [child for child in requests if child in working and not _is_ok(requests[child])]
 
     async def _watch_liveness(self) -> None:
-        # A stalled child is not killed, because a long call that holds the GIL looks the same.
+        # A child that responds with a failure is only logged. It reports a stuck thread itself.
         while True:
             await asyncio.sleep(_CHECK_S)
             for child in await self._find_failing("/healthz"):

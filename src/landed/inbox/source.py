@@ -539,6 +539,7 @@ class Source:
                     decode=partial(self._decode_stored, handler),
                     aliases=tuple(handler.name_as(self.name, alias) for alias in handler.aliases),
                     module=handler.function.module,
+                    owner=self._owner,
                 )
             )
 

@@ -211,7 +211,6 @@ def load_events(
             subject=subject,
             key=str(event.id or event.receipt_id),
             span={"event": event.id, "key": event.subject, "receipt": row.cause_id},
-            owner=sources_of(registry)[event.source].owner,
         )
 
     return build

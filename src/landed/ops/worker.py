@@ -108,6 +108,10 @@ def _count_function_connections(loops: Sequence[Loop]) -> int:
     return sum(loop.connections_needed() for loop in loops if hasattr(loop, "connections_needed"))
 
 
+def _find_longest_timeout_s(loops: Iterable[Loop]) -> float:
+    return max((getattr(loop, "timeout_max_s", 0.0) for loop in loops), default=0.0)
+
+
 def create_loops(
     worker_context: WorkerContext, *, queues: Iterable[str] | None = None, slots: int | None = None
 ) -> list[Loop]:
@@ -225,18 +229,19 @@ class Worker:
         self._worker_run.stop()
 
     async def drain(self) -> None:
-        """Start no more tasks, and wait for the running atomic ones, which a stop would soon roll back.
+        """Start no more tasks, and wait for the running ones, which a stop could cut off before their timeout.
 
         :meta private:
         """
-        for loop in self.loops:
-            if isinstance(loop, QueueRunner):
-                loop.stop_claiming()
-        runners = [loop for loop in self.loops if isinstance(loop, TaskRunner)]
-        seconds = max((runner.longest_running_timeout_s() for runner in runners), default=0)
+        runners = [loop for loop in self.loops if isinstance(loop, QueueRunner)]
+        for runner in runners:
+            runner.stop_claiming()
+        seconds = _find_longest_timeout_s(runner for runner in runners if runner.held)
         self._on_event("worker.draining", {"seconds": seconds})
-        while any(runner.longest_running_timeout_s() for runner in runners):  # noqa: ASYNC110
-            await asyncio.sleep(self.poll_s)
+        with suppress(TimeoutError):
+            async with asyncio.timeout(seconds):
+                while any(runner.held for runner in runners):  # noqa: ASYNC110
+                    await asyncio.sleep(self.poll_s)
 
     async def run(self) -> None:
         """Run the application's background work until ``stop`` is called."""
@@ -377,6 +382,14 @@ class Worker:
     def is_stopping(self) -> bool:
         """Whether ``stop`` has been called."""
         return self._worker_run.is_stopping
+
+    @property
+    def longest_work_s(self) -> float:
+        """The longest timeout of any function that this worker runs, plus the grace period.
+
+        :meta private:
+        """
+        return _find_longest_timeout_s(self.loops) + self._worker_run.grace.short_s
 
     @property
     def longest_grace_s(self) -> float:

@@ -7,10 +7,11 @@ import signal
 import threading
 from pathlib import Path
 
-from sqlalchemy import create_engine
+from sqlalchemy import create_engine, text
 from sqlalchemy.orm import Session, sessionmaker
 
 from landed import Landed
+from landed.outbox import Delivered, OutgoingMessage
 
 
 def record(step: str) -> None:
@@ -20,6 +21,10 @@ def record(step: str) -> None:
 
 def hold(db: Session) -> None:
     record("began")
+    wait_for_release()
+
+
+def wait_for_release() -> None:
     while not Path(f"release-{os.getpid()}").exists():
         threading.Event().wait(0.05)
     record("ended")
@@ -28,6 +33,36 @@ def hold(db: Session) -> None:
 def hold_gil(db: Session) -> None:
     record("began")
     ctypes.PyDLL(None).sleep(600)
+
+
+def freeze_once(db: Session) -> None:
+    is_first = not Path("frozen").exists()
+    Path("frozen").touch()
+    db.execute(text("CREATE TABLE committed_once ()"))
+    record("began")
+    if is_first:
+        ctypes.PyDLL(None).sleep(600)
+
+
+def hold_gil_until_read() -> None:
+    """Hold the GIL until the test opens the named pipe ``gate``, and then continue like ``hold``."""
+    record("began")
+    ctypes.PyDLL(None).open(b"gate", os.O_WRONLY)
+    wait_for_release()
+
+
+class HangingSink:
+    """A sink whose first call never returns."""
+
+    def send(self, message: OutgoingMessage) -> Delivered:
+        if not Path("hung").exists():
+            record("hung")
+            threading.Event().wait()
+        record("sent")
+        return Delivered()
+
+    def close(self) -> None:
+        pass
 
 
 def spin(db: Session) -> None:
@@ -55,8 +90,11 @@ def signal_forks(db: Session) -> None:
 
 def create(url: str):
     landed = Landed("shop", sessionmaker(create_engine(url)))
-    register = landed.job(timeout=600)
-    jobs = {job.__name__: register(job) for job in (hold, hold_gil, signal_forks)}
+    timeout_s = float(os.environ.get("JOB_TIMEOUT", "600"))
+    register = landed.job(timeout=timeout_s)
+    jobs = {job.__name__: register(job) for job in (hold, hold_gil, freeze_once, signal_forks)}
+    jobs["hold_gil_until_read"] = landed.job(timeout=timeout_s, atomic=False)(hold_gil_until_read)
+    jobs["bus"] = landed.outbox("bus", HangingSink(), timeout=1, retries=1)
     return landed, {**jobs, "spin": landed.job(timeout=2, retries=0)(spin)}
 
 

@@ -6,6 +6,7 @@ import json
 import os
 import re
 import signal
+import subprocess
 import sys
 from collections.abc import Iterator
 from contextlib import suppress
@@ -14,7 +15,7 @@ from pathlib import Path
 import httpx
 import psutil
 import pytest
-from sqlalchemy import NullPool, create_engine
+from sqlalchemy import NullPool, create_engine, inspect
 from sqlalchemy.orm import Session
 
 from tests.support import forked
@@ -46,6 +47,17 @@ landed = Landed("shop")
 call_command("migrate", verbosity=0)
 execute_from_command_line()
 """
+IMPATIENT = """
+from functools import partial
+from landed.cli import main, supervisor, worker
+from landed.outbox import publisher
+
+supervisor._CHECK_S, supervisor._RESPONSE_S, supervisor._EXIT_S = 0.1, 3, 1
+publisher.STUCK_S = worker.STUCK_S = 3
+publisher.PublishingSettings = partial(publisher.PublishingSettings, timeout_s=1)
+main()
+"""
+"""The command ``landed``, with waits of seconds instead of minutes."""
 
 
 class Service:
@@ -85,6 +97,11 @@ class Service:
         self.wait_for_status("/readyz", 200)
         return self.list_pids("process.started")
 
+    def serve_impatiently(self, processes: int, *, grace_s: int = 0, **variables: str) -> list[int]:
+        (self.folder / "impatient.py").write_text(IMPATIENT)
+        options = f"--processes={processes}", f"--grace={grace_s}"
+        return self.serve("impatient.py", "worker", "shop:landed", *options, **variables)
+
     def get(self, path: str) -> httpx.Response:
         return httpx.get(self._admin + path, timeout=WITHIN_S, trust_env=False)
 
@@ -111,11 +128,20 @@ class Service:
         with Session(create_engine(self.url, poolclass=NullPool)) as db, db.begin():
             self._jobs[job].later(db)
 
+    def publish(self) -> None:
+        with Session(create_engine(self.url, poolclass=NullPool)) as db, db.begin():
+            self._jobs["bus"].publish(db, "placed", {})
+
     def wait_for_step(self, step: str, count: int = 1) -> int:
         """Return the process that was number ``count`` to reach a step."""
         file = self.folder / step
         file.touch()
         return int(wait_for(step, lambda: file.read_text().split()[count - 1 :])[0])
+
+    def assert_parent_survives(self, seconds: float) -> None:
+        """Let a fault last for some real time, which is what the parent measures."""
+        with pytest.raises(subprocess.TimeoutExpired):
+            self.parent.wait(seconds)
 
     def release(self, pid: int) -> None:
         (self.folder / f"release-{pid}").touch()
@@ -247,6 +273,7 @@ def test_one_stalled_child_fails_liveness_and_is_logged_and_metrics_are_still_se
     os.kill(second, signal.SIGUSR2)
     service.wait_for_status("/healthz", 503)
     assert service.wait_for_events("process.stalled", 1)[0]["pid"] == second
+    assert not service.list_events("process.retiring")
     os.kill(first, signal.SIGSTOP)
     assert "landed_database_up" in service.get("/metrics").text
 
@@ -268,6 +295,76 @@ def test_stuck_children_retire_one_at_a_time_and_are_replaced_while_they_drain(s
     service.wait_for_status("/readyz", 200)
     assert service.list_pids("process.exited") == [busy, idle]
     assert len(service.list_events("process.started")) == 4
+
+
+def test_a_frozen_child_is_replaced_and_killed_and_loses_no_task(service):
+    [child] = service.serve_impatiently(1, JOB_TIMEOUT="3")
+    service.enqueue("freeze_once")
+    killed = service.wait_for_events("process.exited", 1)[0]
+    assert (killed["pid"], killed["status"]) == (child, -signal.SIGKILL)
+    assert service.wait_for_events("handling.ended", 1)[0]["outcome"] == "done"
+    assert inspect(create_engine(service.url, poolclass=NullPool)).has_table("committed_once")
+
+
+def test_a_call_that_holds_the_gil_within_its_timeout_finishes_beside_the_replacement(service):
+    os.mkfifo(service.folder / "gate")
+    [child] = service.serve_impatiently(1)
+    service.enqueue("hold_gil_until_read")
+    service.wait_for_events("worker.started", 2)
+    service.enqueue("spin")  # its timeout outlasts the parent's wait for an exit
+    service.wait_for_events("handling.ended", 1)
+    assert not has_exited(child)
+    (service.folder / "gate").open().close()
+    service.wait_for_events("worker.draining", 1)
+    service.publish()  # takes a second, in which a stop would cut off the job
+    service.wait_for_events("publish.attempted", 1)
+    assert not service.list_events("worker.cut_off")
+    service.release(child)
+    assert service.wait_for_step("ended") == child
+
+
+def test_frozen_children_share_one_extra_process_and_are_all_killed(service):
+    children = service.serve_impatiently(2, JOB_TIMEOUT="3")
+    for child in children:
+        os.kill(child, signal.SIGSTOP)
+    service.wait_for_events("process.exited", 2)
+    events = [fields["event"] for fields in service.list_events("process.(?:started|exited)")]
+    assert events[:4] == [*["process.started"] * 3, "process.exited"]
+    assert len(service.list_events("process.retiring")) == 1
+    service.wait_for_status("/readyz", 200)
+
+
+def test_a_slow_start_and_a_suspension_of_all_processes_replace_no_child(service):
+    service.deploy(f"import ctypes; ctypes.PyDLL(None).sleep(4){SHOP}")
+    [child] = service.serve_impatiently(1)
+    for pid, seconds in ((child, 0.3), (service.parent.pid, 4)):  # the first leaves a check open
+        os.kill(pid, signal.SIGSTOP)
+        service.assert_parent_survives(seconds)
+    os.kill(service.parent.pid, signal.SIGCONT)
+    service.assert_parent_survives(0.3)
+    os.kill(child, signal.SIGCONT)
+    service.wait_for_status("/healthz", 200)
+    assert service.list_pids("process.started") == [child]
+
+
+def test_an_outage_of_the_database_replaces_no_child(service, postgres_place):
+    [child] = service.serve_impatiently(1)
+    name, execute = create_engine(service.url).url.database, postgres_place.cluster.execute
+    execute(f'ALTER DATABASE "{name}" ALLOW_CONNECTIONS false')
+    execute(f"SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = '{name}'")
+    service.wait_for_status("/readyz", 503)
+    service.assert_parent_survives(4)
+    execute(f'ALTER DATABASE "{name}" ALLOW_CONNECTIONS true')
+    service.wait_for_status("/readyz", 200)
+    assert service.list_pids("process.started") == [child]
+
+
+def test_a_child_with_a_hanging_sink_is_replaced_and_exits_before_its_grace_period_ends(service):
+    [child] = service.serve_impatiently(1, grace_s=600)
+    service.publish()
+    service.publish()
+    assert service.wait_for_step("sent", 2) != child
+    assert service.wait_for_events("process.exited", 1)[0]["pid"] == child
 
 
 def test_a_signal_limits_the_wait_of_a_retiring_child_to_the_grace_period(service):

@@ -190,6 +190,11 @@ class ApiLoop(QueueRunner[W]):
             self.database, self.claims_of, self._runner, max(timeouts_s, default=0.0)
         )
 
+    @property
+    def timeout_max_s(self) -> float:
+        """The longest timeout of a call to this API."""
+        return self.shutdown.timeout_max_s
+
     def set_stopping(self, *, is_stopping: bool) -> None:
         """Set whether the worker is shutting down, and so stores each outcome at once."""
         self._is_stopping = is_stopping

@@ -34,7 +34,14 @@ from landed.ops.triage.unknown_requests import REQUEST
 from landed.providers import get_display_name
 from landed.worker.dispatch.restore_detection import LOSSLESS_ADVICE, SWITCHOVER_ADVICE
 from landed.worker.store import pauses, subscriptions
-from landed.worker.store.incidents import HELD_BACK, NEVER_FINISHES, NO_KEY, OVERDUE, STILL_FAILING
+from landed.worker.store.incidents import (
+    HELD_BACK,
+    NEVER_FINISHES,
+    NO_KEY,
+    OVERDUE,
+    STILL_FAILING,
+    crash_cause,
+)
 from landed.worker.store.tasks import TASK, all_tasks
 
 # --- Templates
@@ -171,6 +178,11 @@ _KEY_FIRST: Final = (
 _STOPPED: Final = "Automatic retries have stopped, but nothing is lost. Fix the error, then retry."
 _CONTINUING: Final = (
     "Landed keeps retrying for three days, and closes this incident when that succeeds."
+)
+_CRASHING: Final = (
+    "Three workers in a row died or froze while they held this work. The cause may be {function}, or "
+    "other work that ran beside it. To hold it back, run `landed pause function {function}`. "
+    "Otherwise Landed uses the remaining retries, and closes this incident if one succeeds."
 )
 _ALL_WAIT: Final = " None of them is sent again until you decide."
 _ALL_CONTINUE: Final = (
@@ -834,6 +846,8 @@ class Subjects:
             "source": get_display_name(row.source or ""),
             "release": incident["description"].partition(":")[0],
         }
+        if incident.get("cause") == crash_cause(row.function):
+            words["retries"] = _CRASHING.format(function=function)
         if row.kind == "done":
             effect = self._effects[row.cause_id]
             words |= {"api": get_display_name(effect.api), "many": "effects"}

@@ -186,6 +186,8 @@ class Handler:
     """Former names. Work that is stored under them is handled too."""
     module: str = ""
     """The application's module that defines it."""
+    owner: str = "installation"
+    """The owner of the incidents about its tasks."""
 
     @property
     def names(self) -> list[str]:

@@ -11,6 +11,7 @@ import random
 import re
 import sysconfig
 import traceback
+from collections import deque
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from functools import partial
@@ -19,6 +20,7 @@ from types import FrameType
 from typing import Final, NamedTuple
 from uuid import UUID
 
+from msgspec.structs import replace
 from sqlalchemy import select
 
 from landed._internal.config import log_exception, prepare_error
@@ -48,6 +50,7 @@ DEFER_US: Final = 60_000_000
 """The delay of a task that cannot run until an operator or a deployment changes something."""
 _CRASHES_MIN: Final = 3
 """After two crashes in a row, a task is the only suspect that its worker runs. So it caused the third."""
+_REMEMBERED_CRASHES_MAX: Final = 1_000
 _OUTAGE_DELAY_MAX_US: Final = 10_000_000
 _TRACEBACK_CHARS: Final = 8_000
 _PART_CHARS: Final = 2_000
@@ -167,7 +170,7 @@ def _build_incident(task: LoadedTask, kind: str, failure: TaskFailure) -> incide
         subject_kind=tasks.TASK,
         subject_id=str(task.row.task_id),
         severity="warning" if kind in _WARNINGS else "critical",
-        owner=task.call.owner,
+        owner=task.handler.owner,
         description=f"handler {task.handler.name}: {failure.error}",
         cause=failure.cause,
     )
@@ -195,6 +198,8 @@ class FailureRecorder:
         self._rng = rng
         self._on_event = on_event
         self._abandon = abandon
+        self._reported_crashes: deque[tuple[UUID, int]] = deque(maxlen=_REMEMBERED_CRASHES_MAX)
+        """Task ids with their counts of claims. Every poll claims and releases a suspect that waits."""
 
     def keeps_crashing(self, task: LoadedTask) -> bool:
         """Return whether a task should no longer be retried because it seems to crash its workers.
@@ -203,7 +208,26 @@ class FailureRecorder:
         suspect. Fewer crashes prove nothing, because workers also die for other reasons.
         """
         is_at_fault = task.claim.expired_leases >= _CRASHES_MIN
-        return is_at_fault and task.row.attempts >= self._attempts_max(task)
+        return is_at_fault and task.row.attempts >= self._attempts_max(task.handler)
+
+    async def report_crashes(
+        self, claim: claims.Claim, handler: Handler, *, is_admitted: bool
+    ) -> claims.Claim:
+        """Open an incident if a claimed task has lost three workers in a row, and return its current claim.
+
+        This does not wait for the task's next run, because all suspects with fewer crashes run first.
+        """
+        crash = claim.task_id, claim.claims
+        if claim.expired_leases < _CRASHES_MIN or crash in self._reported_crashes:
+            return claim
+        if is_admitted and claim.row.attempts + 1 >= self._attempts_max(handler):
+            return claim  # `record_crashes` follows, and one alert is enough
+        report = partial(incidents.report_crashes, claim=claim, owner=handler.owner)
+        if not await self._database.transact(report):
+            return claim
+        self._reported_crashes.append(crash)
+        # A success closes the incidents only of a task that has an error.
+        return replace(claim, row=replace(claim.row, last_error=claims.WORKER_DIED))
 
     async def record_crashes(self, task: LoadedTask) -> str:
         """Stop retrying a task that repeatedly crashes its worker, so that it waits for an operator."""
@@ -280,7 +304,7 @@ class FailureRecorder:
         )
         failed_attempts.record(db, task_id, attempt)
         is_at_fault = failed_attempts.count_interrupted(db, task_id, _NEVER_ENDED) >= _CRASHES_MIN
-        if is_at_fault and task.row.attempts + 1 >= self._attempts_max(task):
+        if is_at_fault and task.row.attempts + 1 >= self._attempts_max(task.handler):
             cause = incidents.cause_digest(task.handler.function_name, _NEVER_ENDED)
             self._write_parked(task, _POISON, TaskFailure(_NEVER_ENDED, None, cause), db)
 
@@ -362,14 +386,16 @@ class FailureRecorder:
         )
         return failure._replace(attempt=attempt)
 
-    def _attempts_max(self, task: LoadedTask) -> int:
-        retries = task.handler.limits.retries
+    def _attempts_max(self, handler: Handler) -> int:
+        retries = handler.limits.retries
         return self._settings.tries_max if retries is None else retries + 1
 
     async def _retry(self, task: LoadedTask, failure: TaskFailure) -> str:
         attempts = task.row.attempts
         settings = self._settings
-        attempts_left = self._attempts_max(task) - (attempts + 1)  # the row does not count this one
+        attempts_left = self._attempts_max(task.handler) - (
+            attempts + 1
+        )  # the row does not count this one
         needs_incident = attempts_left <= 0
         if needs_incident and task.handler.limits.retries is not None:
             return await self._park(task, _POISON, failure)
@@ -386,6 +412,8 @@ class FailureRecorder:
 
         def write(db: AppConnection) -> None:
             nonlocal outcome
+            if needs_incident:
+                incidents.close_crashes(db, task.claim)
             if (
                 needs_incident
                 and incidents.age_us(db, task_id, STILL_FAILING) >= settings.patience_us

@@ -31,8 +31,6 @@ class HandlerCall(Struct, frozen=True, kw_only=True):
     key: str | None = None
     """See ``Attempt.key``."""
     event: ReceivedEvent[Any] | None = None
-    owner: str = "installation"
-    """The owner of an incident about it."""
 
 
 def merge_calls(

@@ -325,6 +325,45 @@ def _is_power_of_ten(number: int) -> bool:
     return str(number).rstrip("0") == "1"
 
 
+# --- Tasks that keep losing their worker
+
+
+def crash_cause(stored_name: str) -> str:
+    """Return the id of the incident about a function's tasks that keep losing their worker."""
+    return cause_digest(STILL_FAILING, claims.WORKER_DIED, display_name(stored_name))
+
+
+def report_crashes(db: AppConnection, claim: claims.Claim, owner: str) -> bool:
+    """Add a task to that incident, without counting an attempt. Return ``False`` if its lease is lost.
+
+    The kind is ``STILL_FAILING``, because 0.1.0 says of an unknown kind that its retries have stopped.
+    """
+    if not claims.lock_held(db.conn, [claim]):
+        return False
+    tasks.record_failure(db.conn, claim.task_id, claims.WORKER_DIED, attempts=0, keeps_place=True)
+    incident = NewIncident(
+        kind=STILL_FAILING,
+        subject_kind=tasks.TASK,
+        subject_id=str(claim.task_id),
+        severity="warning",
+        owner=owner,
+        description=f"handler {claim.function}: {claims.WORKER_DIED}",
+        cause=crash_cause(claim.function),
+    )
+    open_incident(db, incident)
+    return True
+
+
+def close_crashes(db: AppConnection, claim: claims.Claim) -> None:
+    """Remove a task from that incident, so that another of the same kind can open."""
+    is_own = IS_OPEN, incidents.c.subject_id == str(claim.task_id)
+    if (
+        crash_cause(claim.function)
+        in db.conn.scalars(select(incidents.c.cause).where(*is_own)).all()
+    ):
+        close_subjects(db, [claim.task_id], only=STILL_FAILING, note="replaced by a new incident")
+
+
 # --- Tasks that cannot run in this process
 
 NO_KEY: Final = "no_key"

@@ -1,0 +1,80 @@
+"""The incident about a task that keeps losing its worker. All waits are in virtual time."""
+
+from __future__ import annotations
+
+import asyncio
+
+import pytest
+from sqlalchemy import select
+
+from landed.db.tables import incidents
+from tests.worker.virtual_time import Fleet
+
+
+async def lose_workers(fleet: Fleet, count: int) -> None:
+    """Start workers one after another, and kill each when it has started a task."""
+    for _ in range(count):
+        fleet.steps.clear()
+        process = await fleet.start()
+        async with asyncio.timeout(60):
+            while not fleet.steps:
+                await asyncio.sleep(0.5)
+        await process.exit()
+        await asyncio.sleep(15)
+
+
+@pytest.mark.parametrize("kind", ["atomic", "def"])
+def test_the_third_lost_worker_opens_an_incident_that_a_success_closes(simulate, kind):
+    async def story(fleet: Fleet) -> None:
+        fleet.enqueue(kind, 1, seconds=20)
+        await lose_workers(fleet, 3)
+        assert fleet.count_incidents() == 0  # only the next claim finds the third loss
+        await lose_workers(fleet, 1)
+        (incident,) = await fleet.incidents()
+        name = fleet.web.functions[kind].name
+        assert f"`landed pause function {name}`" in incident["description"]
+        with fleet.web.engine.connect() as conn:  # 0.1.0 knows this kind
+            assert conn.scalar(select(incidents.c.kind)) == "still_failing"
+        fleet.recovered.add(1)
+        await fleet.start()
+        await asyncio.sleep(15)
+        assert (await fleet.status(kind, 1)).state == "done"
+        assert (await fleet.incidents(), fleet.count_incidents()) == ([], 1)
+
+    simulate(story)
+
+
+def test_the_incident_opens_while_its_task_waits_behind_another_suspect(simulate):
+    async def story(fleet: Fleet) -> None:
+        for key in (1, 2):
+            fleet.enqueue("limited", key, seconds=20)
+        await lose_workers(fleet, 4)  # the last two each run one of the tasks
+        (incident,) = await fleet.incidents()
+        assert "landed pause" in incident["description"]
+
+    simulate(story, retries=0)
+
+
+def test_a_task_without_retries_gets_only_the_incident_that_stops_it(simulate):
+    async def story(fleet: Fleet) -> None:
+        fleet.enqueue("limited", 1, seconds=20)
+        await lose_workers(fleet, 3)
+        await fleet.start()
+        await asyncio.sleep(5)
+        (incident,) = await fleet.incidents()
+        assert "retries have stopped" in incident["description"]
+        assert fleet.count_incidents() == 1
+
+    simulate(story, retries=0)
+
+
+def test_a_task_that_then_keeps_failing_gets_the_usual_incident(simulate):
+    async def story(fleet: Fleet) -> None:
+        fleet.enqueue("async def", 1, seconds=20)
+        await lose_workers(fleet, 3)
+        await fleet.start()
+        await asyncio.sleep(40)
+        (incident,) = await fleet.incidents()
+        assert "keeps retrying for three days" in incident["description"]
+
+    simulate(story, timeout=2, backoff=0)
