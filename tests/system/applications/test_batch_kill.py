@@ -82,7 +82,9 @@ async def test_every_row_exists_once_and_only_poison_tasks_are_parked(empty_post
             "SELECT key::int FROM landed.landed_tasks WHERE state = 'parked' ORDER BY 1"
         )
         assert parked == list(POISON)
-        assert column("SELECT count(DISTINCT cause) FROM landed.landed_incidents") == [1]
+        # A task that lost three workers in a row has had an incident too.
+        causes = "SELECT count(DISTINCT cause) FROM landed.landed_incidents WHERE state <> 'closed'"
+        assert column(causes) == [1]
         # Otherwise the run has shown nothing about batches, or about kills.
         assert column("SELECT count(*) FROM results WHERE size > 1")[0] > 500
         assert (
