@@ -1,8 +1,8 @@
 """A child of ``landed worker --processes``, and its channel to the parent in supervisor.py.
 
-A child reports ``imported``, ``started``, ``stuck``, ``draining`` and ``stopping``. The parent sends
-``retire`` to a stuck or unresponsive child, ``stop`` for its first signal, and ``cancel`` for its second. It requests a probe
-or the metrics with ``get``, and receives a ``reply``.
+A child reports ``imported``, ``started``, ``longest_work``, ``stuck``, ``draining`` and ``stopping``. The
+parent sends ``retire`` to a stuck or unresponsive child, ``stop`` for its first signal, and ``cancel`` for its
+second. It requests a probe or the metrics with ``get``, and receives a ``reply``.
 """
 
 from __future__ import annotations

@@ -70,7 +70,7 @@ class _Child:
         self.stuck_function: str | None = None
         self._grace_s = 0.0
         self._work_max_s = 0.0
-        """The longest timeout of its functions, with the grace period. A call may hold the GIL for that long."""
+        """The longest timeout of what it may be running, with the grace period. A call may hold the GIL for that long."""
         self._checked_s = 0.0
         """The time of the latest request for its liveness."""
         self._stopped_s = math.inf
@@ -85,11 +85,14 @@ class _Child:
         match message:
             case ["imported"]:
                 self.has_imported = True
-            case ["started", banner, grace_s, work_max_s]:
+            case ["started", banner, grace_s]:
                 self.has_started = True
                 self.banner = banner
-                self._work_max_s = work_max_s
                 self._grace_s = grace_s
+            case ["longest_work", seconds]:
+                self._work_max_s = seconds
+                # A retiring child may start a task before it reads that message.
+                self._drained_s = max(self._drained_s, self._clock.now_s + seconds)
             case ["stuck", function]:
                 self.stuck_function = function
             case ["draining", seconds]:

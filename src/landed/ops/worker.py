@@ -383,13 +383,19 @@ class Worker:
         """Whether ``stop`` has been called."""
         return self._worker_run.is_stopping
 
-    @property
-    def longest_work_s(self) -> float:
-        """The longest timeout of any function that this worker runs, plus the grace period.
+    def report_longest_work(self, report: Callable[[float], None]) -> None:
+        """Report the longest timeout of what may be running, plus the grace period, now and at each change.
 
         :meta private:
         """
-        return _find_longest_timeout_s(self.loops) + self._worker_run.grace.short_s
+
+        def on_change() -> None:
+            report(_find_longest_timeout_s(self.loops) + self._worker_run.grace.short_s)
+
+        for loop in self.loops:
+            if isinstance(loop, TaskRunner):
+                loop.on_timeout_change = on_change
+        on_change()
 
     @property
     def longest_grace_s(self) -> float:

@@ -93,7 +93,7 @@ def create(url: str):
     timeout_s = float(os.environ.get("JOB_TIMEOUT", "600"))
     register = landed.job(timeout=timeout_s)
     jobs = {job.__name__: register(job) for job in (hold, hold_gil, freeze_once, signal_forks)}
-    jobs["hold_gil_until_read"] = landed.job(timeout=timeout_s, atomic=False)(hold_gil_until_read)
+    jobs["hold_gil_until_read"] = landed.job(timeout=600, atomic=False)(hold_gil_until_read)
     jobs["bus"] = landed.outbox("bus", HangingSink(), timeout=1, retries=1)
     return landed, {**jobs, "spin": landed.job(timeout=2, retries=0)(spin)}
 

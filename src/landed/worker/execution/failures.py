@@ -393,9 +393,8 @@ class FailureRecorder:
     async def _retry(self, task: LoadedTask, failure: TaskFailure) -> str:
         attempts = task.row.attempts
         settings = self._settings
-        attempts_left = self._attempts_max(task.handler) - (
-            attempts + 1
-        )  # the row does not count this one
+        # The row does not count this attempt yet.
+        attempts_left = self._attempts_max(task.handler) - (attempts + 1)
         needs_incident = attempts_left <= 0
         if needs_incident and task.handler.limits.retries is not None:
             return await self._park(task, _POISON, failure)
