@@ -15,6 +15,19 @@ from tests.worker.virtual_time import Fleet
 
 HELD_BACK = "held back by calls that do not end"
 FOREVER_S = 3000
+LARGE_POOL = 100
+"""Half of it is more than any other limit, unlike half of the default pool on SQLite."""
+TENANT = ContextVar("tenant", default="healthy")
+
+
+@contextmanager
+def activate(name: str):
+    token = TENANT.set(name)
+    yield
+    TENANT.reset(token)
+
+
+TENANTS = Tenants(current=TENANT.get, activate=activate)
 
 
 async def read_summaries(fleet: Fleet) -> list[str]:
@@ -46,7 +59,6 @@ def test_a_task_with_two_overdue_threads_waits_until_one_ends(simulate, end):
         await asyncio.sleep(20)
         assert fleet.count_incidents() == 0
         await asyncio.sleep(12)
-        await fleet.begin("limited", 2, seconds=0)
         assert fleet.steps[1] == ["start", "start"]
         assert (await fleet.status("limited", 1)).failures == 2
         assert await read_summaries(fleet) == [HELD_BACK]
@@ -61,22 +73,102 @@ def test_a_task_with_two_overdue_threads_waits_until_one_ends(simulate, end):
     simulate(story, timeout=2, backoff=1)
 
 
-@pytest.mark.parametrize("kind", ["limited", "def"])
-def test_a_function_has_at_most_eight_overdue_threads_and_others_continue(simulate, kind):
+@pytest.mark.parametrize(("is_computing", "threads"), [(False, 3), (True, 2)])
+def test_successes_of_its_function_earn_a_waiting_task_one_more_thread(
+    simulate, is_computing, threads
+):
+    async def story(fleet: Fleet) -> None:
+        fleet.computing.update([0] if is_computing else [])
+        await fleet.start()
+        await fleet.begin("limited", 0, seconds=FOREVER_S)
+        for key in range(1, 4):
+            await asyncio.sleep(12)
+            await fleet.begin("limited", key, seconds=0)
+        assert fleet.steps[0] == ["start"] * threads
+
+    simulate(story, timeout=2, backoff=1)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("kind", "is_computing", "pool_size", "threads"),
+    [
+        ("limited", False, LARGE_POOL, 32),
+        ("limited", False, 21, 10),
+        ("limited", True, LARGE_POOL, 8),
+        ("def", False, 21, 32),
+        ("def", True, 21, 8),
+    ],
+)
+def test_a_function_stops_at_its_limit_of_threads_and_others_continue(
+    simulate, kind, is_computing, pool_size, threads
+):
+    async def story(fleet: Fleet) -> None:
+        keys = range(threads + 4)
+        fleet.computing.update(keys if is_computing else [])
+        for key in keys:
+            fleet.enqueue(kind, key, seconds=2 * threads + 30)
+        await fleet.start()
+        await asyncio.sleep(2 * threads + 25)
+        assert count_starts(fleet) == threads
+        assert HELD_BACK in await read_summaries(fleet)
+        fleet.enqueue("atomic", 100, seconds=0)
+        await asyncio.sleep(2)
+        assert (await fleet.status("atomic", 100)).state == "done"
+        fleet.recovered.update(keys)
+        await asyncio.sleep(2 * threads + 15)
+        assert {(await fleet.status(kind, key)).state for key in keys} == {"done"}
+        assert await fleet.incidents() == []
+
+    simulate(story, timeout=1, pool_size=pool_size)
+
+
+@pytest.mark.parametrize("kind", ["limited", "retried effect"])
+def test_work_resumes_in_the_same_worker_after_an_outage_whose_calls_never_end(simulate, kind):
+    async def story(fleet: Fleet) -> None:
+        keys = range(40)
+        for key in keys:
+            fleet.enqueue(kind, key, seconds=FOREVER_S)
+        await fleet.start()
+        await asyncio.sleep(20)
+        assert 8 < count_starts(fleet) < 32
+        fleet.recovered.update(keys)
+        await asyncio.sleep(45)
+        assert {fleet.steps[key][-1] for key in keys} == {"end"}
+        assert await fleet.incidents() == []
+
+    simulate(story, timeout=1, pool_size=LARGE_POOL)
+
+
+@pytest.mark.parametrize("simulate", ["postgres"], indirect=True)
+@pytest.mark.parametrize(("hanging", "slots"), [(3, 4), (4, 1)])
+def test_four_hanging_first_attempts_leave_one_slot_until_a_success(simulate, hanging, slots):
+    async def story(fleet: Fleet) -> None:
+        for key in range(hanging):
+            fleet.enqueue("limited", key, seconds=FOREVER_S)
+        await fleet.start()
+        await asyncio.sleep(35)
+        assert count_starts(fleet) == 2 * hanging
+        healthy = range(10, 14)
+        for key in healthy:
+            fleet.enqueue("limited", key, seconds=3)
+        await asyncio.sleep(2)
+        assert sum(key in fleet.steps for key in healthy) == slots
+        await asyncio.sleep(3.5)
+        assert all(key in fleet.steps for key in healthy)
+
+    simulate(story, timeout=4, backoff=1)
+
+
+@pytest.mark.parametrize("simulate", ["postgres"], indirect=True)
+def test_calls_that_end_soon_after_their_timeout_delay_a_healthy_task_little(simulate):
     async def story(fleet: Fleet) -> None:
         for key in range(20):
-            fleet.enqueue(kind, key, seconds=60)
+            fleet.enqueue("limited", key, seconds=4)
         await fleet.start()
-        await asyncio.sleep(52)
-        assert count_starts(fleet) == 8
-        assert HELD_BACK in await read_summaries(fleet)
-        fleet.enqueue("atomic", 20, seconds=0)
-        await asyncio.sleep(2)
-        assert (await fleet.status("atomic", 20)).state == "done"
-        fleet.recovered.update(range(20))
-        await asyncio.sleep(30)
-        assert {(await fleet.status(kind, key)).state for key in range(20)} == {"done"}
-        assert await fleet.incidents() == []
+        fleet.enqueue("limited", 20, seconds=0)
+        await asyncio.sleep(20)
+        assert fleet.steps[20] == ["start", "end"]
 
     simulate(story, timeout=2)
 
@@ -97,21 +189,14 @@ def test_a_hang_of_three_minutes_opens_no_incident_with_the_default_timeout(simu
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("backlog", [4, 300])
+@pytest.mark.parametrize("backlog", [8, 300])
 @pytest.mark.parametrize("kind", ["limited", "def", "retried effect"])
-def test_a_tenant_whose_calls_hang_stalls_only_itself(simulate, kind, backlog):
-    """Its backlog is left alone, and a worker without overdue threads finishes it."""
-    tenant = ContextVar("tenant", default="healthy")
-
-    @contextmanager
-    def activate(name: str):
-        token = tenant.set(name)
-        yield
-        tenant.reset(token)
+def test_tenants_whose_calls_hang_stall_only_themselves(simulate, kind, backlog):
+    """Their backlog is left alone, and a worker without overdue threads finishes it."""
 
     async def story(fleet: Fleet) -> None:
-        with activate("hanging"):
-            for key in range(backlog):
+        for key in range(backlog):
+            with activate(f"hanging-{key % 2}"):
                 fleet.enqueue(kind, key, seconds=FOREVER_S)
         for number in range(130):  # more than one claim can check
             with activate(f"idle-{number}"), fleet.web.sessions.begin() as db:
@@ -119,7 +204,7 @@ def test_a_tenant_whose_calls_hang_stalls_only_itself(simulate, kind, backlog):
         process = await fleet.start()
         await asyncio.sleep(45)
         assert await fleet.incidents()
-        assert count_starts(fleet) <= 8
+        assert count_starts(fleet) <= 2 * 8
         healthy = range(backlog, backlog + 60)
         for key in healthy:
             fleet.enqueue(kind, key, seconds=0)
@@ -136,12 +221,18 @@ def test_a_tenant_whose_calls_hang_stalls_only_itself(simulate, kind, backlog):
         assert {fleet.steps[key][-1] for key in range(backlog)} == {"end"}
         assert await fleet.incidents() == []
 
-    simulate(story, timeout=2, tenants=Tenants(current=tenant.get, activate=activate))
+    simulate(
+        story,
+        timeout=2,
+        pool_size=LARGE_POOL,
+        tenants=TENANTS,
+    )
 
 
 @pytest.mark.slow
 def test_held_back_effects_open_an_incident_and_are_sent_after_a_restart(simulate):
     async def story(fleet: Fleet) -> None:
+        fleet.computing.update(range(8))
         for key in range(8):
             fleet.enqueue("retried effect", key, seconds=FOREVER_S)
         process = await fleet.start()
@@ -162,6 +253,20 @@ def test_held_back_effects_open_an_incident_and_are_sent_after_a_restart(simulat
     simulate(story)
 
 
+def test_the_hanging_effects_of_one_tenant_do_not_open_the_circuit_breaker(simulate):
+    async def story(fleet: Fleet) -> None:
+        with activate("hanging"):
+            for key in range(8):
+                fleet.enqueue("retried effect", key, seconds=FOREVER_S)
+        await fleet.start()
+        await asyncio.sleep(3.5)
+        fleet.enqueue("retried effect", 8, seconds=0)
+        await asyncio.sleep(1.5)
+        assert fleet.steps.get(8) == ["start", "end"]
+
+    simulate(story, tenants=TENANTS)
+
+
 def test_work_that_another_worker_runs_opens_no_incident(simulate):
     async def story(fleet: Fleet) -> None:
         for key in range(8):
@@ -175,7 +280,7 @@ def test_work_that_another_worker_runs_opens_no_incident(simulate):
             await asyncio.sleep(1.3)
         assert fleet.count_incidents() == 0
 
-    simulate(story, timeout=2, backoff=600)
+    simulate(story, timeout=2, backoff=600, pool_size=16)
 
 
 @pytest.mark.slow

@@ -32,12 +32,22 @@ class Process:
         self.engine = create_engine(fleet.url)
         self.sessions = sessionmaker(self.engine)
         options = {"key": "{key}", **fleet.options}
-        self.landed = landed = Landed("shop", self.sessions, tenants=options.pop("tenants", None))
+        worker_engine = None
+        if pool_size := options.pop("pool_size", None):
+            worker_engine = create_engine(fleet.url, pool_size=pool_size, max_overflow=0)
+        self.landed = landed = Landed(
+            "shop", self.sessions, tenants=options.pop("tenants", None), worker_engine=worker_engine
+        )
         self._running = AsyncExitStack()
 
         def work(key: int, seconds: float) -> None:
             fleet.record(key, "start")
-            time.sleep(0 if key in fleet.recovered else seconds)
+            if key in fleet.computing and key not in fleet.recovered:
+                for _ in range(int(seconds * 2)):
+                    time.sleep(0.5)
+                    fleet.machine.cpu_s += 0.5
+            else:
+                time.sleep(0 if key in fleet.recovered else seconds)
             if key in fleet.failing:
                 fleet.failing.remove(key)
                 fleet.record(key, "fail")
@@ -129,6 +139,8 @@ class Fleet:
         self.failing: set[int] = set()
         self.recovered: set[int] = set()
         """The keys whose later calls of a ``def`` take no time."""
+        self.computing: set[int] = set()
+        """The keys whose calls of a ``def`` use CPU time instead of waiting."""
         self.web = Process(self)
         self.processes = [self.web]
 
@@ -170,7 +182,11 @@ class Fleet:
 def simulate(
     request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch
 ) -> Callable[..., None]:
-    """A function that runs a story. Its keywords are ``tenants``, and options of all jobs except ``atomic``."""
+    """A function that runs a story.
+
+    Its keywords are ``tenants``, the ``pool_size`` of a ``worker_engine``, and options of all jobs except
+    ``atomic``.
+    """
     # The thread that earlier tests have started would compare virtual deadlines with the real clock.
     monkeypatch.setattr(deadlines, "_WATCHDOG", deadlines._Watchdog())
     cluster = request.getfixturevalue("postgres_cluster") if request.param == "postgres" else None

@@ -30,6 +30,7 @@ from landed.aggregates.model import ERASING, INTERNAL, Aggregate, Names
 from landed.aggregates.shared_log import SharedLog
 from landed.db.connection import AppConnection, is_outage, is_retryable
 from landed.db.database import Database
+from landed.db.engines import pool_limit
 from landed.log.client.base import LogInfo
 from landed.log.client.page_size import PageSize
 from landed.log.errors import UndecodableEventError
@@ -726,7 +727,13 @@ class Projector:
             raise _FunctionError(str(limit_error)) from None
         except TimeoutError:
             if invocation.overdue_thread is not None:
-                self._threads.add(self.name, span, invocation.overdue_thread)
+                self._threads.add(
+                    self.name,
+                    span,
+                    invocation.overdue_thread,
+                    native_id=invocation.native_id,
+                    pool_limit=pool_limit(self._database.engine),
+                )
                 self._overdue_span = span
             error = TimeoutError(f"The function exceeded its timeout of {timeout_s:g} s.")
         except HandlerError as handler_error:

@@ -747,6 +747,14 @@ class Effect(TaskDefinition[Result], Generic[P]):
         # A request through `api` times out just after its function. The next attempt waits for that.
         return None if seconds is None or seconds < 1 else seconds
 
+    def is_hanging(self, *, with_checks: bool) -> bool:
+        """Return whether its calls hang. ``with_checks`` includes those of its lookup and tombstone.
+
+        :meta private:
+        """
+        checks = (self._lookup, self._tombstone) if with_checks else ()
+        return any(self._threads.is_hanging(spec.name) for spec in (self.function, *checks) if spec)
+
     def is_tenant_held_back(self, tenant: str) -> bool:
         """Return whether a tenant's own overdue threads hold back all of its calls.
 
@@ -918,6 +926,8 @@ class Effect(TaskDefinition[Result], Generic[P]):
         slot.is_api_at_fault = has_api_failed(
             recorder, error, is_declared=is_declared, uses_api=uses_api
         )
+        if timeout.expired() and effect.tenant is not None and not recorder.writes:
+            slot.is_tenant_hanging = self._threads.count(self.function.name, effect.tenant) > 1
         outcome = conclude(return_value=return_value, error=error, declared=declared_outcome)
         if isinstance(outcome, states.RejectedByApi) and not outcome.is_expected:
             message = "%s %s was rejected with the unexpected status %s"

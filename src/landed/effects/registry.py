@@ -28,6 +28,10 @@ class EffectDefinition(Protocol):
         """Return for how long overdue threads have held back all calls, or ``None`` if they do not."""
         ...
 
+    def is_hanging(self, *, with_checks: bool) -> bool:
+        """Return whether its calls hang. ``with_checks`` includes those of its lookup and tombstone."""
+        ...
+
     def adjust(self, contract: Contract, *, has_deadline: bool = False) -> Contract:
         """Return a stored contract, updated with the effect's current settings."""
         ...

@@ -93,6 +93,8 @@ class Machine(SimLoop):
         super().__init__(seed, horizon_s=float("inf"))
         self.before_statement: Callable[[], None] = lambda: None
         self.writes = 0
+        self.cpu_s = 0.0
+        """The CPU time of every process. Code takes none, unless it adds to this."""
         self.frozen_until_s = 0.0
         self.outage_until_s = 0.0
         self.outage_at_insert_s = 0.0
@@ -315,6 +317,7 @@ class Machine(SimLoop):
             (time, "time_ns", lambda: EPOCH_S * 10**9 + int(self.time() * 1e9)),
             (time, "monotonic", self.time),
             (time, "monotonic_ns", lambda: int(self.time() * 1e9)),
+            (time, "process_time", lambda: self.cpu_s),
             (time, "sleep", self._sleep),
             (threading, "_time", self.time),
             (threading.Condition, "wait", self._wait),

@@ -288,6 +288,8 @@ class Slot:
         self.is_denied = False
         self.is_api_at_fault = True
         """Whether a failure of the attempt counts toward the circuit breaker."""
+        self.is_tenant_hanging = False
+        """Whether the call hangs beside another of its tenant, which the circuit breaker has counted."""
         self.is_released = False
         self._limiter = limiter
         self._loop = asyncio.get_running_loop()
@@ -320,7 +322,9 @@ class Slot:
             return
         has_failed = isinstance(outcome, Ambiguous | NotSent)
         is_mistake = isinstance(outcome, NotSent) and outcome.is_mistake
-        is_neutral = is_mistake or (has_failed and not self.is_api_at_fault)
+        # The limit on a tenant's overdue threads stops its calls, without a pause for the others.
+        is_contained = self.is_tenant_hanging and not is_costly
+        is_neutral = is_mistake or (has_failed and (is_contained or not self.is_api_at_fault))
         self._limiter.record_outcome(None if is_neutral else outcome, self, is_costly=is_costly)
         if not has_failed:
             self._limiter.forget(self.effect_id)

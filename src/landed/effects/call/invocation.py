@@ -99,6 +99,7 @@ async def invoke(
             effect.effect_id,
             call_as_tenant,
             tenant=tenant,
+            is_first_attempt=effect.attempt_no <= 1,
             wait_s=timeout_s * _WAIT_SHARE,
             on_late=on_late,
         )

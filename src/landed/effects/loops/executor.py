@@ -202,6 +202,14 @@ class ApiLoop(QueueRunner[W]):
         if self._rate is not None:
             self._rate.is_stopping = is_stopping
 
+    def _limit_hanging(self, *, with_checks: bool) -> dict[str, int]:
+        """Return the limits of a claim that leave one slot to each function whose calls hang."""
+        return {
+            name: 0 if self.held[name] else 1
+            for name, definition in self._definitions.items()
+            if definition.is_hanging(with_checks=with_checks)
+        }
+
     def _report_held_back(
         self, db: AppConnection, effect: EffectView, contract: Contract, held_back_s: float
     ) -> None:
@@ -273,9 +281,8 @@ class Executor(ApiLoop[AttemptToSend]):
             for name, at_s in self._recheck_at_s.items()
             if self._definitions[name].held_back_for_s() is not None
         }
-        return claims.ClaimRequest(
-            limit=limit, limits=held_back, default_limit=limit, held=priorities
-        )
+        limits = self._limit_hanging(with_checks=False) | held_back
+        return claims.ClaimRequest(limit=limit, limits=limits, default_limit=limit, held=priorities)
 
     def paused_for_s(self) -> float | None:
         """Return the seconds until the API may be called again, or ``None`` if it may be now.

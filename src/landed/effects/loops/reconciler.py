@@ -96,7 +96,8 @@ class Reconciler(ApiLoop[claims.Claim]):
     def capacity(self) -> claims.ClaimRequest:
         """Return how many more effects this loop may dequeue within its concurrency limit."""
         free = 0 if self._is_database_paused() else self.slots - self.held.total()
-        return claims.ClaimRequest(limit=free, default_limit=free)
+        limits = self._limit_hanging(with_checks=True)
+        return claims.ClaimRequest(limit=free, limits=limits, default_limit=free)
 
     def is_paused(self, function: str) -> bool:
         """Return whether a pause leaves nothing to do. Lookups and tombstones execute no effect, so they continue."""

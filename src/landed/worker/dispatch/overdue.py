@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import asyncio
+import math
+import threading
 import time
 from collections import Counter
 from collections.abc import Callable, Hashable
@@ -10,6 +12,7 @@ from concurrent.futures import Future
 from typing import Any, Final, NamedTuple, TypeVar
 
 from landed._internal.process import on_thread
+from landed.worker.dispatch.cpu_usage import MEASURE_S, CpuUsage
 from landed.worker.dispatch.loops import Notify, notify_nobody
 from landed.worker.store.incidents import OUTAGE_S
 
@@ -20,7 +23,11 @@ PER_SUBJECT_MAX: Final = 2
 """More than one, so that the retry after a socket that hangs forever needs no other worker."""
 PER_TENANT_MAX: Final = 4
 """Of one function. No more of a tenant's threads count against the function's limit, so the others keep some."""
-PER_FUNCTION_MAX: Final = 8
+PER_FUNCTION_MAX: Final = 32
+_COMPUTING_MAX: Final = 8
+"""Of one function's threads that are not known to only wait, because they slow the whole process."""
+_HANGING_FROM: Final = 4
+"""With this many overdue first attempts since its last success, a function gets one slot."""
 RECHECK_S: Final = 5.0
 """How often a worker checks whether the work that its overdue threads hold back is still waiting."""
 STUCK_S: Final = 60.0
@@ -43,6 +50,13 @@ class _Thread(NamedTuple):
     subject: Hashable
     tenant: str | None
     since_s: float
+    cpu: CpuUsage
+    is_first_attempt: bool
+    pool_limit: int | None
+
+
+_Limit = tuple[list[_Thread], int]
+"""Some threads, oldest first, and the number of them at which no further one starts."""
 
 
 def _cap_tenants(threads: list[_Thread]) -> list[_Thread]:
@@ -56,52 +70,121 @@ def _cap_tenants(threads: list[_Thread]) -> list[_Thread]:
     return kept
 
 
+def _list_function_limits(threads: list[_Thread]) -> list[_Limit]:
+    """Return the limits that apply to all work of the function that has these threads."""
+    computing = [thread for thread in threads if not thread.cpu.is_waiting()]
+    limits = [(_cap_tenants(threads), PER_FUNCTION_MAX), (_cap_tenants(computing), _COMPUTING_MAX)]
+    if threads and (pool_limit := threads[0].pool_limit):
+        limits.append((threads, max(1, pool_limit // 2)))
+    return limits
+
+
 class OverdueThreads:
     """The overdue threads of one worker loop, which starts no more of their work at a limit.
 
-    ``on_end`` is called after each of the threads has ended, wherever its result is set.
+    ``add`` and ``call`` need an event loop. Any thread may call the other methods, because each write is
+    one operation on a ``dict``, and readers iterate over a copy.
+
+    ``on_change`` is called when more work may be able to start: after a thread's CPU time has been
+    measured, and after it has ended, wherever its result is set.
     """
 
-    def __init__(self, on_end: Notify = notify_nobody) -> None:
-        self._on_end = on_end
+    def __init__(self, on_change: Notify = notify_nobody) -> None:
+        self._on_change = on_change
         self._threads: dict[_Result, _Thread] = {}
         """Oldest first."""
+        self._succeeded_at_s: dict[str, float] = {}
 
     def add(
-        self, function: str, subject: Hashable, result: _Result, tenant: str | None = None
+        self,
+        function: str,
+        subject: Hashable,
+        result: _Result,
+        tenant: str | None = None,
+        *,
+        native_id: int | None = None,
+        is_first_attempt: bool = False,
+        pool_limit: int | None = None,
     ) -> None:
-        """Count a thread until its ``result`` is done. ``subject`` is, for example, a task's id."""
-        self._threads[result] = _Thread(function, subject, tenant, time.monotonic())
+        """Count a thread until its ``result`` is done.
+
+        ``subject`` is, for example, a task's id. ``native_id`` is the thread's, if it is known.
+        ``pool_limit`` is the size of a bounded pool of which the thread holds a connection.
+        """
+        cpu = CpuUsage(native_id)
+        self._threads[result] = _Thread(
+            function, subject, tenant, time.monotonic(), cpu, is_first_attempt, pool_limit
+        )
         result.add_done_callback(self._remove)
+        # A timer may fire slightly early.
+        asyncio.get_running_loop().call_later(MEASURE_S + _POLL_S, self._on_change)
 
-    def count(self, function: str) -> int:
-        """Return the number of a function's overdue threads."""
-        return len(self._threads_of(function))
+    def record_success(self, function: str) -> None:
+        """Record that a call has succeeded, so that the cause of earlier hangs may be gone."""
+        if self._threads:
+            self._succeeded_at_s[function] = time.monotonic()
 
-    def count_against_limit(self, function: str) -> int:
-        """Return how many overdue threads count against ``PER_FUNCTION_MAX``."""
-        return len(_cap_tenants(self._threads_of(function))) if self._threads else 0
+    def count(self, function: str, tenant: str | None = None) -> int:
+        """Return the number of a function's overdue threads, or of those that it has for one tenant."""
+        return sum(tenant in (None, thread.tenant) for thread in self._threads_of(function))
+
+    def can_start(self, function: str, *, running: int, concurrency: int) -> bool:
+        """Return whether a call may start beside the ``running`` ones, which may become overdue too."""
+        threads = self._threads_of(function)
+        if not threads:
+            return True
+        if running and self.is_hanging(function):
+            return False
+        return all(
+            len(group) < limit and len(group) + running < max(limit, concurrency)
+            for group, limit in _list_function_limits(threads)
+            if group
+        )
+
+    def is_hanging(self, function: str) -> bool:
+        """Return whether a function gets only one slot, so that its threads last through an outage.
+
+        Retries and held-back tenants do not count, since they say little about the function's other work.
+        """
+        threads = self._threads_of(function)
+        if len(threads) < _HANGING_FROM:
+            return False
+        by_tenant = Counter(thread.tenant for thread in threads if thread.tenant is not None)
+        count = sum(
+            thread.is_first_attempt and not self._has_succeeded_since(thread)
+            for thread in threads
+            if thread.tenant is None or by_tenant[thread.tenant] < PER_TENANT_MAX
+        )
+        return count >= _HANGING_FROM
+
+    def is_function_limited(self, function: str) -> bool:
+        """Return whether none of a function's work may start."""
+        return not self.can_start(function, running=0, concurrency=1)
 
     def is_tenant_limited(self, function: str, tenant: str) -> bool:
         """Return whether a tenant has reached its own limit for a function."""
-        return sum(one.tenant == tenant for one in self._threads_of(function)) >= PER_TENANT_MAX
+        return self.count(function, tenant) >= PER_TENANT_MAX
 
     def limited_for_s(
         self, function: str, subject: Hashable, tenant: str | None = None
     ) -> float | None:
         """Return for how many seconds a subject of a function has been at a limit, or ``None`` if it is not."""
-        if not self._threads:
-            return None
         threads = self._threads_of(function)
-        groups = (
-            (_cap_tenants(threads), PER_FUNCTION_MAX),
-            (
-                [one for one in threads if tenant is not None and one.tenant == tenant],
-                PER_TENANT_MAX,
-            ),
-            ([one for one in threads if one.subject == subject], PER_SUBJECT_MAX),
+        if not threads:
+            return None
+        of_tenant = [thread for thread in threads if tenant is not None and thread.tenant == tenant]
+        of_subject = [thread for thread in threads if thread.subject == subject]
+        # One outage can catch both an attempt and its retry, so a success after them earns one more.
+        has_recovered = all(
+            self._has_succeeded_since(thread) and thread.cpu.is_waiting()
+            for thread in of_subject[:PER_SUBJECT_MAX]
         )
-        reached_s = [group[limit - 1].since_s for group, limit in groups if len(group) >= limit]
+        limits = (
+            *_list_function_limits(threads),
+            (of_tenant, PER_TENANT_MAX),
+            (of_subject, PER_SUBJECT_MAX + 1 if has_recovered else PER_SUBJECT_MAX),
+        )
+        reached_s = [group[limit - 1].since_s for group, limit in limits if len(group) >= limit]
         return time.monotonic() - min(reached_s) if reached_s else None
 
     def check_limit(self, function: str, subject: Hashable, tenant: str | None = None) -> None:
@@ -119,6 +202,7 @@ class OverdueThreads:
         work: Callable[[], R],
         *,
         tenant: str | None = None,
+        is_first_attempt: bool = False,
         wait_s: float = 0,
         on_late: Callable[[Any], None] | None = None,
     ) -> R:
@@ -133,22 +217,39 @@ class OverdueThreads:
             await asyncio.sleep(_POLL_S)
         self.check_limit(function, subject, tenant)
         ended: Future[None] = Future()  # the thread may outlive this event loop
+        native_id = None
 
         def run() -> R:
+            nonlocal native_id
+            native_id = threading.get_native_id()
             try:
                 return work()
             finally:
                 ended.set_result(None)
 
         try:
-            return await on_thread(run, name=f"landed {function}", on_late=on_late)
+            result = await on_thread(run, name=f"landed {function}", on_late=on_late)
         except asyncio.CancelledError:
-            self.add(function, subject, ended, tenant)
+            self.add(
+                function,
+                subject,
+                ended,
+                tenant,
+                native_id=native_id,
+                is_first_attempt=is_first_attempt,
+            )
             raise
+        self.record_success(function)
+        return result
+
+    def _has_succeeded_since(self, thread: _Thread) -> bool:
+        return self._succeeded_at_s.get(thread.function, -math.inf) > thread.since_s
 
     def _threads_of(self, function: str) -> list[_Thread]:
+        if not self._threads:
+            return []
         return [one for one in self._threads.copy().values() if one.function == function]
 
     def _remove(self, result: _Result) -> None:
         del self._threads[result]
-        self._on_end()
+        self._on_change()

@@ -10,7 +10,6 @@ An application without tenants, or without a backlog, runs no query here.
 
 from __future__ import annotations
 
-import math
 import time
 from collections import Counter
 from collections.abc import Sequence
@@ -42,8 +41,8 @@ class TenantTurns:
         """The functions whose last claim was for tasks without a tenant."""
         self._turns: dict[str, list[str]] = {}
         """By function, the tenants whose turn it is in the current claim."""
-        self._skipped: dict[str, tuple[str, float]] = {}
-        """By function, a tenant that gets no turn, and the monotonic time at which that ends."""
+        self._skipped: dict[str, dict[str, float]] = {}
+        """By function, the tenants that get no turn, each with the monotonic time at which that ends."""
         self._busy: dict[str, list[str]] = {}
         """By function, the tenants that were served during a skip, and may have more due tasks."""
 
@@ -52,7 +51,7 @@ class TenantTurns:
 
         They are the oldest, so the tenants that were served last fill the rest of each claim instead.
         """
-        self._skipped[function] = tenant, time.monotonic() + seconds
+        self._skipped.setdefault(function, {})[tenant] = time.monotonic() + seconds
         self._last_tenant.setdefault(function, "")
 
     async def plan(self, database: Database, request: ClaimRequest) -> ClaimRequest:
@@ -70,17 +69,16 @@ class TenantTurns:
                 self._oldest_first.add(function)
                 continue
             self._oldest_first.discard(function)
-            due_counts = {tenant: count for tenant, count, _ in rows if count}
-            skipped_tenant, until_s = self._skipped.get(function, (None, -math.inf))
-            if time.monotonic() < until_s:
-                due_counts.pop(skipped_tenant, None)
+            skipped = self._find_skipped(function)
+            due_counts = {name: count for name, count, _ in rows if count and name not in skipped}
+            if skipped:
                 tenants_only.append(function)
             fitting_count = max(1, sum(total <= limit for total in accumulate(due_counts.values())))
             turns = list(due_counts)[:fitting_count]
             self._turns[function] = turns
             tenants[function] = turns
             if function in tenants_only:
-                excluded = {*turns, skipped_tenant}
+                excluded = {*turns, *skipped}
                 busy = [tenant for tenant in self._busy.get(function, ()) if tenant not in excluded]
                 tenants[function] = turns + busy[: max(0, limit // size - len(turns))]
             if len(due_counts) > fitting_count:
@@ -121,6 +119,13 @@ class TenantTurns:
             return places[claim.function, claim.row.tenant]
 
         return sorted(claims, key=next_place)
+
+    def _find_skipped(self, function: str) -> set[str]:
+        """Return the tenants that get no turn now, and forget those whose time has passed."""
+        now_s = time.monotonic()
+        skips = self._skipped.get(function, {}).items()
+        self._skipped[function] = {tenant: until_s for tenant, until_s in skips if now_s < until_s}
+        return set(self._skipped[function])
 
     def _probe(
         self, function: str, last_tenant: str, size: int, db: AppConnection

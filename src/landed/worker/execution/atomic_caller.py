@@ -509,9 +509,12 @@ class Invocation:
     """The result of ``is_cut_off``. It is queried shortly before the timeout, which may end the session."""
     overdue_thread: asyncio.Future[Any] | None = None
     """The result of its thread, if that has outlasted the timeout."""
+    native_id: int | None = None
+    """The operating system's id of its thread, once that is known."""
 
     def begin(self, db: AppConnection) -> tuple[CallTransaction, bool]:
         """Begin the bookkeeping, and return it and whether the function is called next."""
+        self.native_id = threading.get_native_id()
         is_repeated = self.has_started
         self.is_committing = False
         transaction = self.create_transaction(db)

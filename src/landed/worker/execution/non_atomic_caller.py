@@ -185,6 +185,7 @@ async def _call_on_thread(
     """Call a ``def`` and wait for its end, which ``has_returned`` also reports to other threads."""
 
     def call() -> None:
+        invocation.native_id = threading.get_native_id()
         try:
             with invocation.around(), invocation.traced() as update_span:
                 function(invocation.call.cause, invocation.call.argument)

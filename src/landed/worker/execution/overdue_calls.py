@@ -18,13 +18,8 @@ from landed._internal.errors import StorageError
 from landed._internal.instrumentation import EventCallback
 from landed.db.connection import AppConnection
 from landed.db.database import Database
-from landed.worker.dispatch.overdue import (
-    PER_FUNCTION_MAX,
-    RECHECK_S,
-    STUCK_S,
-    OverdueThreads,
-    needs_incident,
-)
+from landed.db.engines import pool_limit
+from landed.worker.dispatch.overdue import RECHECK_S, STUCK_S, OverdueThreads, needs_incident
 from landed.worker.dispatch.tenant_turns import TenantTurns
 from landed.worker.execution.atomic_caller import Invocation
 from landed.worker.execution.failures import FailureRecorder, HandlingSettings
@@ -70,10 +65,22 @@ class OverdueCalls:
             return
         # It is not known which task of a batch is at fault.
         subject = batch[0].row.task_id if len(batch) == 1 else None
-        self._threads.add(invocation.handler.function_name, subject, thread, batch[0].row.tenant)
+        self._threads.add(
+            invocation.handler.function_name,
+            subject,
+            thread,
+            batch[0].row.tenant,
+            native_id=invocation.native_id,
+            is_first_attempt=not batch[0].row.attempts,
+            pool_limit=pool_limit(self._database.engine) if batch[0].is_atomic else None,
+        )
         if batch[0].is_atomic:  # any other function can still succeed
             self._timed_out[invocation] = batch
             thread.add_done_callback(lambda _: self._timed_out.pop(invocation))
+
+    def record_success(self, task: LoadedTask) -> None:
+        """Record that a task has succeeded, which gives a hanging function its slots back. Thread-safe."""
+        self._threads.record_success(task.handler.function_name)
 
     def limited_for_s(self, task: LoadedTask) -> float | None:
         """Return for how many seconds a task has been at a limit, or ``None`` if it is not. Thread-safe."""
@@ -92,7 +99,7 @@ class OverdueCalls:
         is_lasting = needs_incident(limited_s, self._settings.timeout_of(task.handler))
         record = partial(self._failures.record_held_back, task=task, is_lasting=is_lasting)
         tenant = task.row.tenant
-        if self._threads.count_against_limit(function) >= PER_FUNCTION_MAX:
+        if self._threads.is_function_limited(function):
             self._slots.leave_to_others(task.handler)
         elif tenant is not None and self._threads.is_tenant_limited(function, tenant):
             self._tenant_turns.skip(task.claim.function, tenant, RECHECK_S)

@@ -19,7 +19,7 @@ from typing import Final
 
 from landed.worker.definitions.registry import Handler
 from landed.worker.dispatch.loops import POLL_S
-from landed.worker.dispatch.overdue import PER_FUNCTION_MAX, RECHECK_S, OverdueThreads
+from landed.worker.dispatch.overdue import RECHECK_S, OverdueThreads
 from landed.worker.execution.slot_threads import SlotThreads, ThreadCall
 from landed.worker.store.claims import ClaimRequest
 from landed.worker.transaction.non_atomic import NonAtomicHandler
@@ -193,6 +193,8 @@ class Slots:
                 room = share - held_count if held_count <= share // 2 else 0  # refill in batches
             if self._is_held_back(function):
                 room = 1  # shows whether work is waiting, and is then put back
+            elif self._overdue.is_hanging(function.name):
+                room = 0 if held_count else 1
             if now_s < function.left_to_others_until_s:
                 with self._lock:
                     room = room if self._can_start(function) else 0
@@ -339,16 +341,14 @@ class Slots:
         self._add_running(function, -1)
 
     def _is_held_back(self, function: _FunctionSlots) -> bool:
-        return self._overdue.count_against_limit(function.name) >= PER_FUNCTION_MAX
+        return self._overdue.is_function_limited(function.name)
 
     def _can_start(self, function: _FunctionSlots) -> bool:
         if self._is_closed:
             return True
-        if overdue_count := self._overdue.count_against_limit(function.name):
-            # The running tasks may become overdue too.
-            threads_max = max(PER_FUNCTION_MAX, function.concurrency or self._concurrency)
-            if self._is_held_back(function) or function.running + overdue_count >= threads_max:
-                return False
+        slots = function.concurrency or self._concurrency
+        if not self._overdue.can_start(function.name, running=function.running, concurrency=slots):
+            return False
         if self._is_serial and self._running > self._running_long:
             return False
         if function.concurrency is not None:
