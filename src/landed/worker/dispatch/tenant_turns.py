@@ -54,6 +54,10 @@ class TenantTurns:
         self._skipped.setdefault(function, {})[tenant] = time.monotonic() + seconds
         self._last_tenant.setdefault(function, "")
 
+    def is_skipped(self, function: str, tenant: str) -> bool:
+        """Return whether a tenant gets no turn now."""
+        return tenant in self._find_skipped(function)
+
     async def plan(self, database: Database, request: ClaimRequest) -> ClaimRequest:
         """Return the request with the tenants whose turn it is."""
         tenants = {}

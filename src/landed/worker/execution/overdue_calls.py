@@ -25,7 +25,7 @@ from landed.worker.execution.atomic_caller import Invocation
 from landed.worker.execution.failures import FailureRecorder, HandlingSettings
 from landed.worker.execution.loaded_task import LoadedTask
 from landed.worker.execution.slots import Slots
-from landed.worker.store.claims import Claim
+from landed.worker.store.claims import Claim, release
 
 _RECORD_STUCK_S: Final = 2.0
 """How long a shutdown waits to record the functions that are stuck."""
@@ -102,6 +102,9 @@ class OverdueCalls:
         if self._threads.is_function_limited(function):
             self._slots.leave_to_others(task.handler)
         elif tenant is not None and self._threads.is_tenant_limited(function, tenant):
+            if self._tenant_turns.is_skipped(task.claim.function, tenant):
+                # One task stands for its tenant, because the other tenants wait for these writes.
+                return lambda db: release(db.conn, [task.claim])
             self._tenant_turns.skip(task.claim.function, tenant, RECHECK_S)
         else:
             return partial(record, delay_s=RECHECK_S)
