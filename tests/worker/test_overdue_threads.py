@@ -142,16 +142,19 @@ def test_work_resumes_in_the_same_worker_after_an_outage_whose_calls_never_end(s
 
 @pytest.mark.parametrize("simulate", ["postgres"], indirect=True)
 @pytest.mark.parametrize(("hanging", "slots"), [(3, 4), (4, 1)])
-def test_four_hanging_first_attempts_leave_one_slot_until_a_success(simulate, hanging, slots):
+@pytest.mark.parametrize(("kind", "attempts"), [("limited", 2), ("def effect", 1)])
+def test_four_hanging_first_attempts_leave_one_slot_until_a_success(
+    simulate, kind, attempts, hanging, slots
+):
     async def story(fleet: Fleet) -> None:
         for key in range(hanging):
-            fleet.enqueue("limited", key, seconds=FOREVER_S)
+            fleet.enqueue(kind, key, seconds=FOREVER_S)
         await fleet.start()
         await asyncio.sleep(35)
-        assert count_starts(fleet) == 2 * hanging
+        assert count_starts(fleet) == attempts * hanging
         healthy = range(10, 14)
         for key in healthy:
-            fleet.enqueue("limited", key, seconds=3)
+            fleet.enqueue(kind, key, seconds=3)
         await asyncio.sleep(2)
         assert sum(key in fleet.steps for key in healthy) == slots
         await asyncio.sleep(3.5)
