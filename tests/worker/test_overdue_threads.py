@@ -98,6 +98,7 @@ def test_successes_of_its_function_earn_a_waiting_task_one_more_thread(
         ("limited", True, LARGE_POOL, 8),
         ("def", False, 21, 32),
         ("def", True, 21, 8),
+        ("def in a session", False, LARGE_POOL, 7),
     ],
 )
 def test_a_function_stops_at_its_limit_of_threads_and_others_continue(

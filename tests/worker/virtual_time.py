@@ -54,6 +54,11 @@ class Process:
                 raise ValueError
             fleet.record(key, "end")
 
+        def work_in_session(key: int, seconds: float) -> None:
+            with self.sessions() as session:
+                session.execute(text("SELECT 1"))
+                work(key, seconds)
+
         async def work_async(key: int, seconds: float) -> None:
             fleet.record(key, "start")
             await asyncio.sleep(seconds)
@@ -80,6 +85,7 @@ class Process:
         api = Api("acme", "https://acme.example", transport=httpx.MockTransport(respond))
         self.functions = {
             "def": landed.job(atomic=False, **options)(work),
+            "def in a session": landed.job(atomic=False, **options)(work_in_session),
             "async def": landed.job(atomic=False, **options)(work_async),
             "catching": landed.job(atomic=False, **options)(catch_cancellation),
             "atomic": landed.job(key="{key}")(write),

@@ -30,7 +30,6 @@ from landed.aggregates.model import ERASING, INTERNAL, Aggregate, Names
 from landed.aggregates.shared_log import SharedLog
 from landed.db.connection import AppConnection, is_outage, is_retryable
 from landed.db.database import Database
-from landed.db.engines import pool_limit
 from landed.log.client.base import LogInfo
 from landed.log.client.page_size import PageSize
 from landed.log.errors import UndecodableEventError
@@ -732,7 +731,7 @@ class Projector:
                     span,
                     invocation.overdue_thread,
                     native_id=invocation.native_id,
-                    pool_limit=pool_limit(self._database.engine),
+                    engine=self._database.engine,
                 )
                 self._overdue_span = span
             error = TimeoutError(f"The function exceeded its timeout of {timeout_s:g} s.")

@@ -349,6 +349,12 @@ def pool_limit(engine: Engine) -> int | None:
     return pool.size() + pool._max_overflow
 
 
+def is_pool_half_used(engine: Engine) -> bool:
+    """Return whether at least half of a bounded pool's connections are checked out, rounded down."""
+    pool, limit = engine.pool, pool_limit(engine)
+    return isinstance(pool, QueuePool) and limit is not None and pool.checkedout() >= limit // 2
+
+
 class _PoolDesign(NamedTuple):
     """The class of one of Landed's pools, and its arguments."""
 

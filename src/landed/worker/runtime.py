@@ -232,6 +232,10 @@ class Runtime:
         check_worker_engine(self._worker_engine, bind)
         return derive_engine(self._worker_engine, is_dedicated=True)
 
+    def application_engine(self) -> Engine | None:
+        """Return the engine of the sessions that a ``def`` opens itself, if Landed knows it."""
+        return self._bind if isinstance(self._bind, Engine) else None
+
     @property
     def is_rebound(self) -> bool:
         """Whether the sessionmaker has received another engine since Landed's pool was created."""

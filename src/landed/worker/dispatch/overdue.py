@@ -11,7 +11,10 @@ from collections.abc import Callable, Hashable
 from concurrent.futures import Future
 from typing import Any, Final, NamedTuple, TypeVar
 
+from sqlalchemy import Engine
+
 from landed._internal.process import on_thread
+from landed.db.engines import is_pool_half_used, pool_limit
 from landed.worker.dispatch.cpu_usage import MEASURE_S, CpuUsage
 from landed.worker.dispatch.loops import Notify, notify_nobody
 from landed.worker.store.incidents import OUTAGE_S
@@ -52,7 +55,7 @@ class _Thread(NamedTuple):
     since_s: float
     cpu: CpuUsage
     is_first_attempt: bool
-    pool_limit: int | None
+    engine: Engine | None
 
 
 _Limit = tuple[list[_Thread], int]
@@ -74,8 +77,11 @@ def _list_function_limits(threads: list[_Thread]) -> list[_Limit]:
     """Return the limits that apply to all work of the function that has these threads."""
     computing = [thread for thread in threads if not thread.cpu.is_waiting()]
     limits = [(_cap_tenants(threads), PER_FUNCTION_MAX), (_cap_tenants(computing), _COMPUTING_MAX)]
-    if threads and (pool_limit := threads[0].pool_limit):
-        limits.append((threads, max(1, pool_limit // 2)))
+    engine = threads[0].engine if threads else None
+    if engine is not None and is_pool_half_used(
+        engine
+    ):  # otherwise the threads cannot hold half of it
+        limits.append((threads, max(1, (pool_limit(engine) or 0) // 2)))
     return limits
 
 
@@ -104,16 +110,16 @@ class OverdueThreads:
         *,
         native_id: int | None = None,
         is_first_attempt: bool = False,
-        pool_limit: int | None = None,
+        engine: Engine | None = None,
     ) -> None:
         """Count a thread until its ``result`` is done.
 
         ``subject`` is, for example, a task's id. ``native_id`` is the thread's, if it is known.
-        ``pool_limit`` is the size of a bounded pool of which the thread holds a connection.
+        ``engine`` has the pool of which the thread may hold a connection.
         """
         cpu = CpuUsage(native_id)
         self._threads[result] = _Thread(
-            function, subject, tenant, time.monotonic(), cpu, is_first_attempt, pool_limit
+            function, subject, tenant, time.monotonic(), cpu, is_first_attempt, engine
         )
         result.add_done_callback(self._remove)
         # A timer may fire slightly early.
@@ -203,6 +209,7 @@ class OverdueThreads:
         *,
         tenant: str | None = None,
         is_first_attempt: bool = False,
+        engine: Engine | None = None,
         wait_s: float = 0,
         on_late: Callable[[Any], None] | None = None,
     ) -> R:
@@ -237,6 +244,7 @@ class OverdueThreads:
                 tenant,
                 native_id=native_id,
                 is_first_attempt=is_first_attempt,
+                engine=engine,
             )
             raise
         self.record_success(function)
