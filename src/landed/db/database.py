@@ -257,6 +257,12 @@ class Database:
         """Run ``work`` like ``read``, and block until it has returned."""
         return self._run_sync(work, is_reading=True)
 
+    async def call(self, function: Callable[[], T]) -> T:
+        """Call a function on the thread that ``read`` would use, but without a connection."""
+        if self.is_shared_connection:
+            return await self.read(lambda _: function())
+        return await self._run_async(lambda _engine, **_: function())
+
     def run_handler(self, work: Work[T]) -> T:
         """Run a transaction that calls a synchronous function of the application, and block meanwhile.
 

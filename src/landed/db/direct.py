@@ -99,6 +99,7 @@ def _has_default_behavior(driver: Any) -> bool:
     )
 
 
+@lru_cache(64)
 def _is_known_class(kind: object) -> bool:
     return isinstance(kind, type) and kind.__module__.partition(".")[0] in _KNOWN_PACKAGES
 

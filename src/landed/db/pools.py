@@ -11,7 +11,7 @@ import asyncio
 import enum
 import logging
 import os
-import selectors
+import select
 import threading
 import time
 from collections import deque
@@ -214,12 +214,17 @@ def replace_if_closed(connection: Any, *_: object) -> None:
     is_closed = driver.is_closed() if is_asyncpg else getattr(driver, "closed", False)
     if is_closed:
         raise DisconnectionError
-    # One system call, where the default selector makes four. Windows has no `poll`.
-    create_selector = getattr(selectors, "PollSelector", selectors.DefaultSelector)
-    with suppress(AttributeError), create_selector() as selector:  # a driver may hide its socket
-        selector.register(descriptor_of(connection), selectors.EVENT_READ)
-        if selector.select(0):
+    with suppress(AttributeError):  # a driver may hide its socket
+        if _has_input(descriptor_of(connection)):
             raise DisconnectionError
+
+
+def _has_input(descriptor: int) -> bool:
+    if not hasattr(select, "poll"):  # on Windows, and under eventlet
+        return bool(select.select([descriptor], [], [], 0)[0])
+    poll = select.poll()  # unlike `select`, it accepts descriptors above 1023
+    poll.register(descriptor, select.POLLIN)
+    return bool(poll.poll(0))
 
 
 # --- Closing idle connections

@@ -165,7 +165,7 @@ class OverdueThreads:
 
     def is_function_limited(self, function: str) -> bool:
         """Return whether none of a function's work may start."""
-        return not self.can_start(function, running=0, concurrency=1)
+        return bool(self._threads) and not self.can_start(function, running=0, concurrency=1)
 
     def is_tenant_limited(self, function: str, tenant: str) -> bool:
         """Return whether a tenant has reached its own limit for a function."""

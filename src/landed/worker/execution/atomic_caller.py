@@ -151,8 +151,9 @@ class AtomicCaller:
         else:
             invocation.turn.slots.submit(invocation.turn, call)
         try:
-            if not await call.ends_within(invocation.probe_after_s):
-                self._start_probe(invocation)
+            if await call.ends_within(invocation.probe_after_s):
+                return call.result.result()
+            self._start_probe(invocation)
             if await call.ends_within(invocation.timeout_s + _GRACE_S):
                 return call.result.result()
         except asyncio.CancelledError:
