@@ -168,33 +168,31 @@ REPORT_GC = """
 import gc, os, pathlib, signal
 gc.enable()
 gc.unfreeze()
-gc.set_threshold(*{thresholds})
-report = lambda *_: pathlib.Path("gc").write_text(f"{{gc.get_threshold()[0]}} {{gc.get_freeze_count()}}")
+gc.set_threshold(700, 10, 10)
+report = lambda *_: pathlib.Path("gc").write_text(f"{gc.get_threshold()[0]} {gc.get_freeze_count()}")
 signal.signal(signal.SIGURG, report)
 """
-DEFAULT_GC = (2000 if sys.version_info >= (3, 13) else 700, 10, 10)
 SCRIPT = "import sys; from landed.cli.app import run; run(['worker', 'shop:landed', *sys.argv[1:]])"
 
 
 @pytest.mark.parametrize(
-    ("command", "source", "thresholds", "is_tuned"),
+    ("command", "source", "is_frozen"),
     [
-        pytest.param((*WORKER, "--processes", "1"), SHOP, DEFAULT_GC, True, id="child"),
-        pytest.param(("shop.py", "landed", "worker"), DJANGO, DEFAULT_GC, True, id="manage.py"),
-        pytest.param(WORKER, SHOP, (500, 10, 10), False, id="own thresholds"),
-        pytest.param(WORKER, f"{SHOP}gc.disable()", DEFAULT_GC, False, id="disabled"),
-        pytest.param(("-c", SCRIPT), SHOP, DEFAULT_GC, False, id="script"),
+        pytest.param((*WORKER, "--processes", "1"), SHOP, True, id="child"),
+        pytest.param(("shop.py", "landed", "worker"), DJANGO, True, id="manage.py"),
+        pytest.param(WORKER, f"{SHOP}gc.disable()", False, id="disabled"),
+        pytest.param(("-c", SCRIPT), SHOP, False, id="script"),
     ],
 )
-def test_garbage_collection_is_tuned_only_in_a_workers_own_process_with_default_settings(
-    service, command, source, thresholds, is_tuned
+def test_startup_objects_are_frozen_only_in_a_workers_own_process(
+    service, command, source, is_frozen
 ):
-    service.deploy(REPORT_GC.format(thresholds=thresholds) + source)
+    service.deploy(REPORT_GC + source)
     (pid,) = service.serve(*command) or [service.parent.pid]
     os.kill(pid, signal.SIGURG)
     threshold, frozen = (service.wait_for_step("gc", position) for position in (1, 2))
-    assert threshold == (10_000 if is_tuned else thresholds[0])
-    assert (frozen > 10_000) == is_tuned
+    assert threshold == 700
+    assert (frozen > 10_000) == is_frozen
 
 
 def test_a_child_that_a_job_forks_inherits_no_signal_handling(service):
