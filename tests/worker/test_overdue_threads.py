@@ -99,6 +99,7 @@ def test_successes_of_its_function_earn_a_waiting_task_one_more_thread(
         ("def", False, 21, 32),
         ("def", True, 21, 8),
         ("def in a session", False, LARGE_POOL, 7),
+        ("second session", False, LARGE_POOL, 7),
     ],
 )
 def test_a_function_stops_at_its_limit_of_threads_and_others_continue(
@@ -255,6 +256,20 @@ def test_held_back_effects_open_an_incident_and_are_sent_after_a_restart(simulat
         assert await fleet.incidents() == []
 
     simulate(story)
+
+
+def test_a_tenant_that_holds_half_of_the_pool_stalls_only_itself(simulate):
+    async def story(fleet: Fleet) -> None:
+        with activate("hanging"):
+            for key in range(7):
+                fleet.enqueue("def in a session", key, seconds=FOREVER_S)
+        await fleet.start()
+        await asyncio.sleep(20)
+        fleet.enqueue("def in a session", 8, seconds=0)
+        await asyncio.sleep(3)
+        assert fleet.steps.get(8) == ["start", "end"]
+
+    simulate(story, timeout=2, tenants=TENANTS)
 
 
 def test_the_hanging_effects_of_one_tenant_do_not_open_the_circuit_breaker(simulate):

@@ -81,6 +81,7 @@ async def test_a_thread_is_reused_only_after_a_clean_success(app_db, monkeypatch
     app.landed = Landed("tests", scoped)
     threads = []
     inherited = []
+    sessions = []
 
     @app.landed.job(backoff=0)
     def litter(db: Session, n: int) -> None:
@@ -93,12 +94,14 @@ async def test_a_thread_is_reused_only_after_a_clean_success(app_db, monkeypatch
         elif leftover == "broken connection":
             db.connection().connection.driver_connection.close()
         elif leftover == "scoped session":
-            scoped()
+            sessions.append(scoped())
+            scoped.execute(text("SELECT 1"))
 
     async with app.started():
         await app.enqueue(litter, *range(5))
         async with app.working(poll_s=0.05, concurrency=1):
             await until(lambda: count_tasks(app_db) == 0)
+            await until(lambda: not any(session.in_transaction() for session in sessions))
     first, *later = threads
     assert len(later) == (5 if leftover in ("error", "broken connection") else 4)
     assert len(set(later)) == 1

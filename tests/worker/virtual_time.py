@@ -72,6 +72,9 @@ class Process:
             work(key, seconds)
             db.execute(text("INSERT INTO journal VALUES (:key)"), {"key": key})
 
+        def open_second_session(db: Session, key: int, seconds: float) -> None:
+            work_in_session(key, seconds)
+
         async def respond(request: httpx.Request) -> httpx.Response:
             await work_async(int(request.url.params["key"]), float(request.url.params["seconds"]))
             return httpx.Response(200)
@@ -90,6 +93,7 @@ class Process:
             "catching": landed.job(atomic=False, **options)(catch_cancellation),
             "atomic": landed.job(key="{key}")(write),
             "limited": landed.job(name="limited", **options)(write),
+            "second session": landed.job(**options)(open_second_session),
             "effect": landed.effect(api, key="{key}")(call),
             "def effect": landed.effect(key="{key}", on_unknown="incident")(call_own_client),
             "retried effect": landed.effect(

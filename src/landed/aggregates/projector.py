@@ -370,7 +370,7 @@ class Projector:
         self._runtime = runtime
         self._log = log
         self._database = database
-        slot_threads = SlotThreads(runtime.is_thread_clean)
+        slot_threads = SlotThreads(runtime.thread_resources)
         self._caller = AtomicCaller(database, slot_threads, on_event=runtime.on_event)
         functions = [*chain.from_iterable(definition.functions.values()), definition.reset]
         spec = replace(
@@ -731,7 +731,7 @@ class Projector:
                     span,
                     invocation.overdue_thread,
                     native_id=invocation.native_id,
-                    engine=self._database.engine,
+                    engines=[self._database.engine, *self._runtime.thread_resources.list_engines()],
                 )
                 self._overdue_span = span
             error = TimeoutError(f"The function exceeded its timeout of {timeout_s:g} s.")

@@ -54,6 +54,7 @@ from landed.worker.definitions.signatures import (
     inspect_function,
 )
 from landed.worker.definitions.tenants import Tenants
+from landed.worker.definitions.thread_resources import ThreadResources
 from landed.worker.dispatch.loops import Wakeup
 from landed.worker.dispatch.stalls import Progress
 from landed.worker.dispatch.waiters import Waiters
@@ -119,6 +120,7 @@ class Runtime:
         tenants: The application's tenant hook, if it has tenants.
     """
 
+    _thread_resources_class = ThreadResources
     has_implicit_session = False
     """Whether the application's functions and ``later`` take no session, as with Django's ORM."""
 
@@ -175,7 +177,7 @@ class Runtime:
         self.has_secrets = False
         self._worker_engine = worker_engine
         self._pool_size = pool_size
-        self._scoped = scoped
+        self.thread_resources = self._thread_resources_class(sessions, scoped)
         self._bind: object = None
         """The application's engine at the time when ``engine`` was derived from it."""
         self._is_open = False
@@ -190,7 +192,7 @@ class Runtime:
 
         After this property is first read, registering another one raises ``ConfigurationError``.
         """
-        registry = Registry(around_hooks=self.around_hooks, is_thread_clean=self.is_thread_clean)
+        registry = Registry(around_hooks=self.around_hooks, thread_resources=self.thread_resources)
         if not self.is_in_harness:  # there, handlers run on the test's own thread
             registry.thread_context = self.application_context
         for declare in self.declarations:
@@ -231,10 +233,6 @@ class Runtime:
             return derive_engine(bind, pool_size=read_pool_size(self._pool_size))
         check_worker_engine(self._worker_engine, bind)
         return derive_engine(self._worker_engine, is_dedicated=True)
-
-    def application_engine(self) -> Engine | None:
-        """Return the engine of the sessions that a ``def`` opens itself, if Landed knows it."""
-        return self._bind if isinstance(self._bind, Engine) else None
 
     @property
     def is_rebound(self) -> bool:
@@ -532,16 +530,6 @@ class Runtime:
         default it does nothing. Framework integrations override it.
         """
         return nullcontext()
-
-    def is_thread_clean(self) -> bool:
-        """Return whether a task has left no session or connection on this thread, so that it may run another.
-
-        Ending the thread is safer than closing those, which could block or fail after the task's commit.
-        """
-        try:
-            return self._scoped is None or not self._scoped.registry.has()
-        except Exception:  # noqa: BLE001  # its `scopefunc` may need a request
-            return False
 
     def call_in_context(self, function: Callable[..., R], *args: Any) -> R:
         """Call an application function inside the context that its framework needs on a new thread.

@@ -100,7 +100,7 @@ async def invoke(
             call_as_tenant,
             tenant=tenant,
             is_first_attempt=effect.attempt_no <= 1,
-            engine=runtime.application_engine(),
+            engines=runtime.thread_resources.list_engines(),
             wait_s=timeout_s * _WAIT_SHARE,
             on_late=on_late,
         )

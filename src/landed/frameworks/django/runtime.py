@@ -53,6 +53,7 @@ from landed.frameworks.django.connection import (
 )
 from landed.worker.definitions.signatures import FunctionLimits, FunctionSpec
 from landed.worker.definitions.tenants import activate_tenant, read_tenant
+from landed.worker.definitions.thread_resources import ThreadResources
 from landed.worker.runtime import Runtime
 from landed.worker.transaction.sessions import (
     Sessions,
@@ -120,8 +121,17 @@ def create_runtime(landed: Any, sessions: Sessions | None, options: dict[str, An
     )
 
 
+class _ProjectResources(ThreadResources):
+    """Adds Django's connections. Its language, time zone and caches are context variables."""
+
+    def is_thread_clean(self) -> bool:
+        return super().is_thread_clean() and not connections.all(initialized_only=True)
+
+
 class _ProjectRuntime(Runtime):
     """The runtime of a Django project. Its functions write through SQLAlchemy."""
+
+    _thread_resources_class = _ProjectResources
 
     def default_timezone(self) -> str | None:
         """Return the setting ``TIME_ZONE``."""
@@ -154,10 +164,6 @@ class _ProjectRuntime(Runtime):
                 reset_queries()
                 connections.close_all()  # the thread may end, and Django's pool would lose them
                 caches.close_all()
-
-    def is_thread_clean(self) -> bool:
-        """Also check Django's connections. Its language, time zone and caches are context variables."""
-        return super().is_thread_clean() and not connections.all(initialized_only=True)
 
     def after_async_call(self) -> None:
         """Clean up as Django does between requests, after an async function has run."""

@@ -18,6 +18,7 @@ from cronsim import CronSim, CronSimError
 from landed._internal.errors import ConfigurationError
 from landed.worker.definitions.attempt_scope import AroundHook
 from landed.worker.definitions.signatures import Arguments, FunctionLimits
+from landed.worker.definitions.thread_resources import ThreadResources
 from landed.worker.store.pauses import scope_of
 from landed.worker.store.subscriptions import Subscription
 
@@ -264,8 +265,7 @@ class Registry:
     """Outermost first."""
     thread_context: Callable[[], AbstractContextManager[object]] = nullcontext
     """What the framework needs around the hooks when they run on a thread."""
-    is_thread_clean: Callable[[], bool] = lambda: True
-    """See ``Runtime.is_thread_clean``."""
+    thread_resources: ThreadResources = field(default_factory=ThreadResources)
     warnings: list[str] = field(default_factory=list)
     on_freeze: list[Callable[[], None]] = field(default_factory=list)
     """Checks that need all registrations."""

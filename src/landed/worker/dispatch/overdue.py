@@ -7,7 +7,7 @@ import math
 import threading
 import time
 from collections import Counter
-from collections.abc import Callable, Hashable
+from collections.abc import Callable, Hashable, Sequence
 from concurrent.futures import Future
 from typing import Any, Final, NamedTuple, TypeVar
 
@@ -55,7 +55,7 @@ class _Thread(NamedTuple):
     since_s: float
     cpu: CpuUsage
     is_first_attempt: bool
-    engine: Engine | None
+    engines: Sequence[Engine]
 
 
 _Limit = tuple[list[_Thread], int]
@@ -76,12 +76,11 @@ def _cap_tenants(threads: list[_Thread]) -> list[_Thread]:
 def _list_function_limits(threads: list[_Thread]) -> list[_Limit]:
     """Return the limits that apply to all work of the function that has these threads."""
     computing = [thread for thread in threads if not thread.cpu.is_waiting()]
-    limits = [(_cap_tenants(threads), PER_FUNCTION_MAX), (_cap_tenants(computing), _COMPUTING_MAX)]
-    engine = threads[0].engine if threads else None
-    if engine is not None and is_pool_half_used(
-        engine
-    ):  # otherwise the threads cannot hold half of it
-        limits.append((threads, max(1, (pool_limit(engine) or 0) // 2)))
+    counted = _cap_tenants(threads)
+    limits = [(counted, PER_FUNCTION_MAX), (_cap_tenants(computing), _COMPUTING_MAX)]
+    # While less than half of a pool is in use, the threads cannot be holding half of it.
+    for engine in filter(is_pool_half_used, threads[0].engines):
+        limits.append((counted, max(1, (pool_limit(engine) or 0) // 2)))  # noqa: PERF401
     return limits
 
 
@@ -110,16 +109,16 @@ class OverdueThreads:
         *,
         native_id: int | None = None,
         is_first_attempt: bool = False,
-        engine: Engine | None = None,
+        engines: Sequence[Engine] = (),
     ) -> None:
         """Count a thread until its ``result`` is done.
 
         ``subject`` is, for example, a task's id. ``native_id`` is the thread's, if it is known.
-        ``engine`` has the pool of which the thread may hold a connection.
+        ``engines`` have the pools of which the thread may hold a connection.
         """
         cpu = CpuUsage(native_id)
         self._threads[result] = _Thread(
-            function, subject, tenant, time.monotonic(), cpu, is_first_attempt, engine
+            function, subject, tenant, time.monotonic(), cpu, is_first_attempt, engines
         )
         result.add_done_callback(self._remove)
         # A timer may fire slightly early.
@@ -209,7 +208,7 @@ class OverdueThreads:
         *,
         tenant: str | None = None,
         is_first_attempt: bool = False,
-        engine: Engine | None = None,
+        engines: Sequence[Engine] = (),
         wait_s: float = 0,
         on_late: Callable[[Any], None] | None = None,
     ) -> R:
@@ -244,7 +243,7 @@ class OverdueThreads:
                 tenant,
                 native_id=native_id,
                 is_first_attempt=is_first_attempt,
-                engine=engine,
+                engines=engines,
             )
             raise
         self.record_success(function)

@@ -14,12 +14,11 @@ from contextlib import suppress
 from functools import partial
 from typing import Final
 
-from sqlalchemy import Engine
-
 from landed._internal.errors import StorageError
 from landed._internal.instrumentation import EventCallback
 from landed.db.connection import AppConnection
 from landed.db.database import Database
+from landed.worker.definitions.thread_resources import ThreadResources
 from landed.worker.dispatch.overdue import RECHECK_S, STUCK_S, OverdueThreads, needs_incident
 from landed.worker.dispatch.tenant_turns import TenantTurns
 from landed.worker.execution.atomic_caller import Invocation
@@ -27,7 +26,6 @@ from landed.worker.execution.failures import FailureRecorder, HandlingSettings
 from landed.worker.execution.loaded_task import LoadedTask
 from landed.worker.execution.slots import Slots
 from landed.worker.store.claims import Claim, release
-from landed.worker.transaction.non_atomic import NonAtomicHandler
 
 _RECORD_STUCK_S: Final = 2.0
 """How long a shutdown waits to record the functions that are stuck."""
@@ -41,6 +39,7 @@ class OverdueCalls:
         database: Database,
         threads: OverdueThreads,
         *,
+        resources: ThreadResources,
         slots: Slots,
         tenant_turns: TenantTurns,
         failures: FailureRecorder,
@@ -49,6 +48,7 @@ class OverdueCalls:
     ) -> None:
         self._database = database
         self._threads = threads
+        self._resources = resources
         self._slots = slots
         self._tenant_turns = tenant_turns
         self._failures = failures
@@ -67,10 +67,7 @@ class OverdueCalls:
             return
         # It is not known which task of a batch is at fault.
         subject = batch[0].row.task_id if len(batch) == 1 else None
-        function = invocation.handler.function
-        engine: Engine | None = self._database.engine
-        if isinstance(function, NonAtomicHandler):
-            engine = function.framework.application_engine()
+        own_engines = [self._database.engine] if batch[0].is_atomic else []
         self._threads.add(
             invocation.handler.function_name,
             subject,
@@ -78,7 +75,7 @@ class OverdueCalls:
             batch[0].row.tenant,
             native_id=invocation.native_id,
             is_first_attempt=not batch[0].row.attempts,
-            engine=engine,
+            engines=own_engines + self._resources.list_engines(),
         )
         if batch[0].is_atomic:  # any other function can still succeed
             self._timed_out[invocation] = batch

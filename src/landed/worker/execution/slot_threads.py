@@ -20,6 +20,8 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Final
 
+from landed.worker.definitions.thread_resources import ThreadResources
+
 _IDLE_S: Final = 2.0
 """How long a thread waits for another task before it ends."""
 _REPORT_S: Final = 0.02
@@ -93,14 +95,10 @@ class _Mailbox:
 
 
 class SlotThreads:
-    """Daemon threads, so that a function that hangs blocks neither other work nor the exit.
+    """Daemon threads, so that a function that hangs blocks neither other work nor the exit."""
 
-    Args:
-        is_thread_clean: Returns whether the calling thread may run another task.
-    """
-
-    def __init__(self, is_thread_clean: Callable[[], bool]) -> None:
-        self._is_thread_clean = is_thread_clean
+    def __init__(self, resources: ThreadResources) -> None:
+        self._resources = resources
         self._lock = threading.Lock()
         self._idle: list[_Mailbox] = []
         """The threads that wait for a call. The first has waited longest."""
@@ -115,9 +113,10 @@ class SlotThreads:
         call = self._receive(mailbox)
         while call is not None:
             thread.name = call.name
-            if not (call.run() and self._is_thread_clean()):
+            if not (call.run() and self._resources.is_thread_clean()):
                 self._report(call)  # the loop frees the slot, after it has stored any failure
-                return  # whatever the function has left on this thread ends with it
+                self._resources.release()
+                return  # whatever else the function has left on this thread ends with it
             next_call = call.hand_over()
             if next_call is None:
                 with self._lock:  # before the report, after which the loop may need a thread

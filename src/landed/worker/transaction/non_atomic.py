@@ -7,8 +7,6 @@ from contextlib import AbstractContextManager, contextmanager, nullcontext
 from dataclasses import dataclass
 from typing import Any, Protocol
 
-from sqlalchemy import Engine
-
 from landed.worker.definitions.signatures import FunctionLimits, FunctionSpec
 from landed.worker.definitions.tenants import Tenants, activate_tenant
 from landed.worker.transaction.sessions import (
@@ -23,8 +21,6 @@ class _Framework(Protocol):
     """The part of ``Runtime`` that surrounds application code."""
 
     tenants: Tenants | None
-
-    def application_engine(self) -> Engine | None: ...
 
     def application_context(self) -> AbstractContextManager[object]: ...
 
