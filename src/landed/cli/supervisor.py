@@ -288,7 +288,12 @@ class Supervisor:
                 self._on_event("process.stalled", {"pid": child.process.pid})
 
     async def _check_liveness(self) -> Reply:
-        return STALLED if await self._find_failing("/healthz") else ALIVE
+        # Even after its replacement has started, an unresponsive child keeps its tasks and their locks.
+        is_failing = self._has_unresponsive_child() or await self._find_failing("/healthz")
+        return STALLED if is_failing or self._has_unresponsive_child() else ALIVE
+
+    def _has_unresponsive_child(self) -> bool:
+        return not self._is_stopping and any(child.is_unresponsive for child in self._children)
 
     async def _check_readiness(self) -> Reply:
         if await self._find_failing("/readyz") or len(self._list_working()) < self._count:

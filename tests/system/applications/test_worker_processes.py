@@ -312,6 +312,7 @@ def test_a_call_that_holds_the_gil_within_its_timeout_finishes_beside_the_replac
     service.enqueue("spin")  # its timeout outlasts the parent's wait for an exit
     service.wait_for_events("handling.ended", 1)
     assert not has_exited(child)
+    assert service.get("/healthz").status_code == 503
     (service.folder / "gate").open().close()
     service.wait_for_events("worker.draining", 1)
     service.publish()  # takes a second, in which a stop would cut off the job
