@@ -98,8 +98,8 @@ def test_successes_of_its_function_earn_a_waiting_task_one_more_thread(
         ("limited", True, LARGE_POOL, 8),
         ("def", False, 21, 32),
         ("def", True, 21, 8),
-        ("def in a session", False, LARGE_POOL, 7),
-        ("second session", False, LARGE_POOL, 7),
+        ("def in a session", False, LARGE_POOL, 9),
+        ("second session", False, LARGE_POOL, 9),
     ],
 )
 def test_a_function_stops_at_its_limit_of_threads_and_others_continue(
@@ -122,7 +122,9 @@ def test_a_function_stops_at_its_limit_of_threads_and_others_continue(
         assert {(await fleet.status(kind, key)).state for key in keys} == {"done"}
         assert await fleet.incidents() == []
 
-    simulate(story, timeout=1, pool_size=pool_size)
+    simulate(
+        story, timeout=1, pool_size=pool_size, engine_options={"pool_size": 18, "max_overflow": 0}
+    )
 
 
 @pytest.mark.parametrize("kind", ["limited", "retried effect"])

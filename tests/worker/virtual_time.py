@@ -29,9 +29,9 @@ class Process:
     def __init__(self, fleet: Fleet) -> None:
         self.fleet = fleet
         self.host = fleet.machine.add_host()
-        self.engine = create_engine(fleet.url)
-        self.sessions = sessionmaker(self.engine)
         options = {"key": "{key}", **fleet.options}
+        self.engine = create_engine(fleet.url, **options.pop("engine_options", {}))
+        self.sessions = sessionmaker(self.engine)
         worker_engine = None
         if pool_size := options.pop("pool_size", None):
             worker_engine = create_engine(fleet.url, pool_size=pool_size, max_overflow=0)

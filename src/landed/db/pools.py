@@ -12,6 +12,7 @@ import enum
 import logging
 import os
 import select
+import sys
 import threading
 import time
 from collections import deque
@@ -220,7 +221,7 @@ def replace_if_closed(connection: Any, *_: object) -> None:
 
 
 def _has_input(descriptor: int) -> bool:
-    if not hasattr(select, "poll"):  # on Windows, and under eventlet
+    if sys.platform == "win32" or not hasattr(select, "poll"):  # eventlet removes it
         return bool(select.select([descriptor], [], [], 0)[0])
     poll = select.poll()  # unlike `select`, it accepts descriptors above 1023
     poll.register(descriptor, select.POLLIN)

@@ -79,7 +79,7 @@ def test_cli_commands_on_a_persistent_event_log_report_that_windows_is_unsupport
 
 
 @pytest.mark.slow
-def test_only_the_event_logs_storage_and_server_use_posix_functions(tmp_path):
+def test_only_the_event_logs_storage_uses_posix_functions(tmp_path):
     command = [sys.executable, "-m", "mypy", "--platform", "win32", "--no-warn-unreachable", "src"]
     command += ["--cache-dir", str(ROOT / ".mypy_cache/win32")]
     ran = subprocess.run(
@@ -87,5 +87,5 @@ def test_only_the_event_logs_storage_and_server_use_posix_functions(tmp_path):
     )
     *errors, summary = ran.stdout.splitlines()
     assert "(checked " in summary, ran.stdout + ran.stderr
-    posix_only = ("src/landed/log/storage/", "src/landed/log/cli/serve.py")
+    posix_only = "src/landed/log/storage/"
     assert [error for error in errors if not error.startswith(posix_only)] == []
