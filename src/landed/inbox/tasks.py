@@ -25,7 +25,7 @@ from landed.inbox.registry import sources_of
 from landed.worker.definitions.registry import Handler, ReceivedEvent, Registry, TransportRef
 from landed.worker.dispatch.restore_detection import Recovery, read_recoveries
 from landed.worker.execution.loaded_task import HandlerCall
-from landed.worker.execution.runner import CallBuilder
+from landed.worker.execution.loading import CallBuilder
 from landed.worker.store import tasks
 from landed.worker.store.claims import Claim
 from landed.worker.transaction.derived_ids import DerivedIds

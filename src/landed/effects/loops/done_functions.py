@@ -10,7 +10,7 @@ from landed.db.connection import AppConnection
 from landed.effects.store.records import claimed_views
 from landed.worker.definitions.registry import Handler, Registry
 from landed.worker.execution.loaded_task import HandlerCall
-from landed.worker.execution.runner import CallBuilder
+from landed.worker.execution.loading import CallBuilder
 from landed.worker.store.claims import Claim
 from landed.worker.store.tasks import TaskRow
 from landed.worker.transaction.sessions import Cause

@@ -1,0 +1,126 @@
+"""Turns claimed tasks into calls: reads their inputs, and postpones those that this release cannot run."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from functools import partial
+
+from landed._internal.errors import ConfigurationError
+from landed._internal.instrumentation import EventCallback
+from landed._internal.keys import PayloadUnreadableError, readable
+from landed._internal.tenants import format_subject, unscoped
+from landed.db.connection import (
+    AppConnection,
+)
+from landed.db.database import Database
+from landed.worker.definitions.registry import Handler, Registry
+from landed.worker.execution.failures import DEFER_US
+from landed.worker.execution.loaded_task import HandlerCall, LoadedTask
+from landed.worker.jobs import merge_followers
+from landed.worker.store import incidents, tasks
+from landed.worker.store.claims import (
+    Claim,
+    requeue,
+)
+from landed.worker.transaction.sessions import (
+    AsyncHandler,
+    Cause,
+)
+
+CallBuilder = Callable[[tasks.TaskRow, Handler], HandlerCall]
+"""Builds one task's call. Raises ``PayloadUnreadableError``, or ``ConfigurationError`` if this release cannot."""
+Loader = Callable[[AppConnection | None, Registry, Sequence[Claim]], CallBuilder]
+"""Reads the inputs of several tasks of one kind. It gets no connection if their claims contain the inputs."""
+_Write = Callable[[AppConnection], object]
+
+
+def _build_job_call(row: tasks.TaskRow, handler: Handler) -> HandlerCall:
+    arguments = readable(row.body)
+    if handler.mismatch is not None:
+        mismatch = handler.mismatch(arguments or b"{}")
+        if mismatch:
+            raise ConfigurationError(mismatch)
+    # A postponed job keeps its first due time, because the postponement itself may be repeated work.
+    since_us = row.triggered_at
+    if since_us is None:
+        since_us = row.created_at + max(0, row.delay_us or 0)
+    since_us = min(since_us, row.not_before or since_us)
+    cause = Cause(
+        kind="job",
+        id=f"{row.function}/{row.key}",
+        job_id=row.task_id,
+        handler=row.function,
+        tenant=row.tenant,
+        since_us=since_us,
+    )
+    subject = format_subject(unscoped(cause.id), row.tenant)
+    return HandlerCall(
+        argument=arguments,
+        cause=cause,
+        subject=subject,
+        key=unscoped(row.key),
+        span={"key": subject},
+    )
+
+
+class TaskLoader:
+    """The part of ``TaskRunner`` that finds each task's function and decodes its argument."""
+
+    def __init__(
+        self,
+        database: Database,
+        registry: Registry,
+        handlers: Mapping[str, Handler],
+        loaders: Mapping[str, Loader],
+        on_event: EventCallback,
+    ) -> None:
+        self._database = database
+        self._registry = registry
+        self._handlers = handlers
+        self._loaders = loaders
+        self._on_event = on_event
+
+    async def read(self, claims: Sequence[Claim]) -> tuple[list[LoadedTask], list[_Write]]:
+        """Call ``_prepare_tasks``, with a connection or on a thread only if these tasks need that."""
+        prepare = partial(self._prepare_tasks, claims)
+        if not all(claim.row.kind == "job" or claim.subject is not None for claim in claims):
+            return await self._database.read(prepare)
+        functions = (self._handlers[claim.function].function for claim in claims)
+        if all(isinstance(function, AsyncHandler) for function in functions):
+            return prepare(None)
+        # The arguments of a `def` are decoded on a thread, because their validators may block.
+        return await self._database.call(partial(prepare, None))
+
+    def _prepare_tasks(
+        self, claims: Sequence[Claim], db: AppConnection | None
+    ) -> tuple[list[LoadedTask], list[_Write]]:
+        """Return the claimed tasks that can run, and the writes that postpone the others."""
+        builders: dict[str, CallBuilder] = {"job": _build_job_call}
+        for kind, loader in self._loaders.items():
+            if claims_of_kind := [claim for claim in claims if claim.row.kind == kind]:
+                builders[kind] = loader(db, self._registry, claims_of_kind)
+        claimed_ms = self._database.monotonic_ms()
+        loaded: list[LoadedTask] = []
+        writes: list[_Write] = []
+        for claim in claims:
+            handler = self._handlers[claim.function]
+            build = partial(builders[claim.row.kind], claim.row, handler)
+            try:
+                call = build()
+            except PayloadUnreadableError as e:
+                writes.append(partial(incidents.wait_for_key, claim=claim, why=e.why))
+            except ConfigurationError as e:
+                writes.append(partial(self._defer_unrunnable, claim, str(e)))
+            else:
+                loaded.append(LoadedTask(claim, handler, call, claimed_ms, build))
+                if claim.row.kind == "job" and claim.row.order_key is not None:
+                    writes.append(partial(merge_followers, claim=claim))
+        return loaded, writes
+
+    def _defer_unrunnable(self, claim: Claim, error: str, db: AppConnection) -> None:
+        is_queued = tasks.record_failure(db.conn, claim.task_id, error, attempts=0)
+        # During a rolling deploy another worker may be able to run it. Only a repeat opens an incident.
+        if is_queued and claim.row.last_error == error:
+            incidents.report_unrunnable(db, claim.task_id, claim.function, error)
+        requeue(db, claim, delay_us=DEFER_US)
+        self._on_event("handling.deferred", {"row": str(claim.task_id)})
