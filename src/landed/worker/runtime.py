@@ -118,6 +118,7 @@ class Runtime:
             ``sessions``.
         pool_size: The argument of ``Landed``.
         tenants: The application's tenant hook, if it has tenants.
+        scoped: The application's ``scoped_session``, if ``sessions`` is its factory.
     """
 
     _thread_resources_class = ThreadResources

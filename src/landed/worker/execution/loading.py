@@ -9,23 +9,15 @@ from landed._internal.errors import ConfigurationError
 from landed._internal.instrumentation import EventCallback
 from landed._internal.keys import PayloadUnreadableError, readable
 from landed._internal.tenants import format_subject, unscoped
-from landed.db.connection import (
-    AppConnection,
-)
+from landed.db.connection import AppConnection
 from landed.db.database import Database
 from landed.worker.definitions.registry import Handler, Registry
 from landed.worker.execution.failures import DEFER_US
 from landed.worker.execution.loaded_task import HandlerCall, LoadedTask
 from landed.worker.jobs import merge_followers
 from landed.worker.store import incidents, tasks
-from landed.worker.store.claims import (
-    Claim,
-    requeue,
-)
-from landed.worker.transaction.sessions import (
-    AsyncHandler,
-    Cause,
-)
+from landed.worker.store.claims import Claim, requeue
+from landed.worker.transaction.sessions import AsyncHandler, Cause
 
 CallBuilder = Callable[[tasks.TaskRow, Handler], HandlerCall]
 """Builds one task's call. Raises ``PayloadUnreadableError``, or ``ConfigurationError`` if this release cannot."""
@@ -81,7 +73,7 @@ class TaskLoader:
         self._on_event = on_event
 
     async def read(self, claims: Sequence[Claim]) -> tuple[list[LoadedTask], list[_Write]]:
-        """Call ``_prepare_tasks``, with a connection or on a thread only if these tasks need that."""
+        """Return the tasks that can run, and the writes that the caller must commit before they do."""
         prepare = partial(self._prepare_tasks, claims)
         if not all(claim.row.kind == "job" or claim.subject is not None for claim in claims):
             return await self._database.read(prepare)

@@ -3,10 +3,11 @@
 A thread that has committed a task hands its slot over to the next task in line, and runs that too. This saves
 a new thread and two visits to the event loop for each task.
 
-**The rule for threads:** a slot's thread touches its current call, and otherwise only what a lock guards,
-which is the line of ``Slots`` (through ``hand_over``) and the two lists of ``SlotThreads``. Everything else
-belongs to the event loop. Only the loop starts threads, sets futures, rejects tasks, watches timeouts and
-stores failures. Neither lock is held while application code runs, or while the other one is taken.
+**The rule for threads:** a slot's thread changes its current call, and otherwise only what a lock guards,
+which is the line of ``Slots`` (through ``hand_over``) and the two lists of ``SlotThreads``. It also reads
+snapshots of the paused scopes and the overdue threads. Everything else belongs to the event loop. Only the
+loop starts threads, sets futures, rejects tasks, watches timeouts and stores failures. Neither lock is held
+while application code runs, or while the other one is taken.
 """
 
 from __future__ import annotations
