@@ -1,4 +1,4 @@
-"""No output shows a value of a payload, unless an operator reveals it and that is audited (rule V15).
+"""No output shows a value of a payload, unless an operator reveals it and that is audited.
 
 Every feature runs with markers in its payloads, and fails in the ways that open an incident.
 """

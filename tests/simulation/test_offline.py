@@ -77,7 +77,7 @@ def finds(seeds: range) -> bool:
 def test_the_simulator_detects_a_device_that_marks_a_batch_synced_on_a_duplicate_sequence_error(
     monkeypatch,
 ):
-    """Rule Q13 broken on purpose: a regrouped run holds events that never left."""
+    """After a restart, a batch can also contain events that were never sent."""
     monkeypatch.setattr(
         landing, "classify_taken", lambda run, highest, owners: ConfirmedRun(run, run.last)
     )
@@ -86,7 +86,6 @@ def test_the_simulator_detects_a_device_that_marks_a_batch_synced_on_a_duplicate
 
 @pytest.mark.real_loop
 def test_the_simulator_detects_a_device_that_treats_an_unknown_outcome_as_synced(monkeypatch):
-    """Rule Q11 broken on purpose."""
     original = sender.DirectSender._send
 
     async def send(self, run):

@@ -1,4 +1,4 @@
-"""Which shard, and whether a request can be routed at all (rules G2, G6, M9)."""
+"""Which shard, and whether a request can be routed at all."""
 
 from __future__ import annotations
 

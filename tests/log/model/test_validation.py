@@ -58,7 +58,7 @@ def validate(*parts: Part, uncommitted: Uncommitted, jump: int = 0) -> AdmittedC
     return validate_write(Write(CLIENT, parts, USER), uncommitted, now_ms=500, seq_jump_max=jump)
 
 
-# --- existence and guard (W3 to W8)
+# --- existence and guard
 
 
 def test_a_write_checks_the_expected_version_before_the_client_sequence() -> None:

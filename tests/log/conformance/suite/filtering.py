@@ -1,4 +1,4 @@
-"""Requirements: what filters select, and that a cursor carries over what they leave out (R5 to R10)."""
+"""Requirements: what filters select, and that a cursor carries over what they leave out."""
 
 from __future__ import annotations
 

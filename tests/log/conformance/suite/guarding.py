@@ -1,4 +1,4 @@
-"""Requirements: shape, existence, the expected version, and the order of the checks (W2 to W9, W16 to W19)."""
+"""Requirements: shape, existence, the expected version, and the order of the checks."""
 
 from __future__ import annotations
 
