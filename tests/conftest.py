@@ -23,7 +23,6 @@ from hypothesis import HealthCheck, settings
 from landed._internal import keys
 from landed.worker.store import counters
 from tests.support import postgres, simulated
-from tests.support.compiled import share_compiled_statements
 from tests.support.databases import (  # noqa: F401  # fixtures and a hook
     app_db,
     empty_postgres,
@@ -32,6 +31,7 @@ from tests.support.databases import (  # noqa: F401  # fixtures and a hook
     sqlite_template,
 )
 from tests.support.logs_on_postgres import LogDatabase
+from tests.support.statement_cache import share_compiled_statements
 
 # The suite asserts outside test modules, and its failures should be explained like a test's.
 pytest.register_assert_rewrite("tests.log.conformance.suite")

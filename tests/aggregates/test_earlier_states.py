@@ -10,7 +10,7 @@ from landed import ConfigurationError, Landed, Rejected
 from landed.aggregates import Store, Value
 from tests.aggregates.shop import Card, Issued, issue, redeem
 from tests.aggregates.test_commands import new_key, started
-from tests.support.logs_on_postgres import look_into
+from tests.support.logs_on_postgres import connect_directly
 
 
 class Trail(Value):
@@ -81,7 +81,7 @@ async def test_a_replay_does_not_resume_from_a_state_that_a_restore_has_lost(
 ):
     async with started(postgres_url) as shop:
         await Trails(shop.store).append([1])
-    with look_into(postgres_url) as connection:
+    with connect_directly(postgres_url) as connection:
         name = connection.info.dbname
     backup = postgres_cluster.create(name)
     async with started(postgres_url) as shop:
@@ -90,7 +90,7 @@ async def test_a_replay_does_not_resume_from_a_state_that_a_restore_has_lost(
         assert await survivor.at(2) == step(1, 2)
         postgres_cluster.execute(f'DROP DATABASE "{name}" WITH (FORCE)')
         postgres_cluster.execute(f'ALTER DATABASE "{backup}" RENAME TO "{name}"')
-        with look_into(postgres_url) as connection:
+        with connect_directly(postgres_url) as connection:
             connection.execute("UPDATE landed.landed_log SET restore_epoch = restore_epoch + 1")
         async with started(postgres_url) as other:
             await Trails(other.store).append([3, 3])

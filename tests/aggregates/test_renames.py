@@ -30,7 +30,7 @@ from tests.aggregates.shop import Card, evolve_card, issue
 from tests.aggregates.test_handlers import Cards, recording, redeem
 from tests.support.databases import on_sqlite
 from tests.support.internals import run
-from tests.support.logs_on_postgres import look_into
+from tests.support.logs_on_postgres import connect_directly
 from tests.support.sample_app import SampleApp
 
 
@@ -467,7 +467,7 @@ def test_applications_that_share_a_log_need_no_confirmation(log):
 def test_a_name_counts_as_used_while_a_transaction_hides_the_feed(postgres_url, monkeypatch):
     monkeypatch.setattr(releases, "SEARCH_S", 0.1)
     Release(postgres_url, "card").load()
-    with look_into(postgres_url) as connection, connection.transaction():
+    with connect_directly(postgres_url) as connection, connection.transaction():
         connection.execute("SELECT pg_current_xact_id()")
         Release(postgres_url, "card").issue("card")
         with pytest.raises(ConfigurationError, match="aggregate card"):
@@ -477,7 +477,7 @@ def test_a_name_counts_as_used_while_a_transaction_hides_the_feed(postgres_url, 
 def test_a_process_that_may_only_read_starts_without_a_record(postgres_url):
     Release(postgres_url, "card").issue("card")
     role = f"reader_{uuid4().hex}"
-    with look_into(postgres_url) as connection:
+    with connect_directly(postgres_url) as connection:
         connection.execute(f"CREATE ROLE {role} LOGIN IN ROLE pg_read_all_data")
     reader = Release(postgres_url.replace("postgres@", f"{role}@"), "card", "cart")
     assert reader.load() == {"card": 1, "cart": 0}

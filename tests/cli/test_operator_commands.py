@@ -30,7 +30,7 @@ from tests.support.internals import audit_log
 from tests.support.internals import effects as effect_rows
 from tests.support.internals import quarantine as quarantined
 from tests.support.internals import tasks as task_rows
-from tests.support.lines import next_line
+from tests.support.process_output import next_line
 
 pytestmark = pytest.mark.slow
 
@@ -137,7 +137,7 @@ def test_the_cli_can_show_retry_discard_and_explain_a_quarantined_event(
 def test_the_cli_lists_an_unknown_outcome_and_requests_its_lookup(cli: Cli, app_db: AppDb):
     def make_unknown(conn):
         contracts.register(app_db.on(conn), work_records.API, work_records.REPLAYS)
-        made = effects.request(app_db.on(conn), work_records.intent("k1")).effect_id
+        made = effects.request(app_db.on(conn), work_records.effect_request("k1")).effect_id
         conn.execute(
             update(effect_rows)
             .where(effect_rows.c.effect_id == made)

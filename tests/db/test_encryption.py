@@ -125,7 +125,7 @@ async def test_no_table_contains_a_payload_in_plain_text(
         raise ValueError(f"no mail box {to}")
 
     aside = QuarantinedEvent(QuarantineReason.SCHEMA_INVALID, f"{PERSON} is no number")
-    sent = work_records.arrival("e", f'"{PERSON}"'.encode(), disposition=aside)
+    sent = work_records.new_receipt("e", f'"{PERSON}"'.encode(), disposition=aside)
     async with shop:
         for id, event in (("ch_1", "evt_1"), ("ch_bad", "evt_2")):
             assert await shop.deliver("charge.refunded", refund(id), event) == 200

@@ -25,7 +25,7 @@ from landed.idempotency.tables import create_tables
 from tests.aggregates.shop import Card, evolve_card, issue
 from tests.support import forked, work_records
 from tests.support.internals import IncompatibleStorageError, metadata, quarantine, run
-from tests.support.lines import next_line
+from tests.support.process_output import next_line
 
 CONTEXT = AppContext("tests", b"a key")
 
@@ -100,7 +100,7 @@ def test_tables_that_another_user_planted_in_the_search_path_are_never_touched(e
             conn.exec_driver_sql(f"CREATE TABLE public.{name} (only_here text)")
     migrations.prepare_database(engine, CONTEXT)
     with engine.begin() as conn:
-        work_records.confirmed(CONTEXT.on(conn), "k")
+        work_records.confirmed_effect(CONTEXT.on(conn), "k")
         create_tables(conn)
         tombstone(conn, KeyedOperation("s", "k"))
         for name in planted:

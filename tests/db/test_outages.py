@@ -160,7 +160,7 @@ class Shop:
 
         def cut(link: Link) -> None:
             if table in link.written and not is_cut.is_set():
-                link.is_mute, link.is_silent = True, not is_applied
+                link.drops_responses, link.is_silent = True, not is_applied
                 is_cut.set()
 
         self.proxy.before_commit = cut
@@ -345,7 +345,7 @@ async def test_a_webhook_is_handled_even_if_the_database_connection_goes_silent_
 
         def cut(link: Link) -> None:
             if "notes" in link.written and not is_cut.is_set():
-                link.is_mute = True
+                link.drops_responses = True
                 is_cut.set()
 
         shop.proxy.before_flush = cut

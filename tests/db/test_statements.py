@@ -92,15 +92,17 @@ def test_each_operation_runs_the_documented_number_of_statements(app_db):
 def _receive(c):
     keep = lambda *arrivals: lambda conn: receipts.store_receipts(c.app_context.on(conn), arrivals)  # noqa: E731
     aside = QuarantinedEvent(QuarantineReason.UNSUPPORTED_TYPE, "new")
-    c.path("new event, one handler", keep(*(work_records.arrival(f"e{n}") for n in range(5))))
+    c.path("new event, one handler", keep(*(work_records.new_receipt(f"e{n}") for n in range(5))))
     c.path(
         "new event, with an order key",
-        keep(*(work_records.arrival(f"s{n}", order_key=f"k{n}") for n in range(5))),
+        keep(*(work_records.new_receipt(f"s{n}", order_key=f"k{n}") for n in range(5))),
     )
-    c.path("duplicate event", keep(*(work_records.arrival(f"e{n}") for n in range(5))))
-    c.path("same event with another payload, first time", keep(work_records.arrival("e0", b"{}")))
-    c.path("the same conflict again", keep(work_records.arrival("e0", b"{}")))
-    c.path("quarantined event", keep(work_records.arrival("q", disposition=aside)))
+    c.path("duplicate event", keep(*(work_records.new_receipt(f"e{n}") for n in range(5))))
+    c.path(
+        "same event with another payload, first time", keep(work_records.new_receipt("e0", b"{}"))
+    )
+    c.path("the same conflict again", keep(work_records.new_receipt("e0", b"{}")))
+    c.path("quarantined event", keep(work_records.new_receipt("q", disposition=aside)))
 
 
 def _handle(c):
@@ -122,12 +124,14 @@ def _handle(c):
     c.do(
         lambda conn: key_values.read_installation_id(c.app_context.on(conn))
     )  # read once by a process
-    c.path("handler that enqueues one effect", handling(work_records.intent("plain")))
+    c.path("handler that enqueues one effect", handling(work_records.effect_request("plain")))
     c.path(
         "handler that enqueues one ordered effect",
-        handling(work_records.intent("ordered", order=order)),
+        handling(work_records.effect_request("ordered", order=order)),
     )
-    c.path("handler that enqueues an existing effect", handling(work_records.intent("plain")))
+    c.path(
+        "handler that enqueues an existing effect", handling(work_records.effect_request("plain"))
+    )
 
     messages = [
         outbox.NewTask(
@@ -156,8 +160,10 @@ def _handle(c):
 
 def _attempt(c):
     def requested(key):
-        made = c.do(lambda conn: effects.request(c.app_context.on(conn), work_records.intent(key)))
-        return c.do(lambda conn: work_records.seen(conn, made.effect_id))
+        made = c.do(
+            lambda conn: effects.request(c.app_context.on(conn), work_records.effect_request(key))
+        )
+        return c.do(lambda conn: work_records.read_effect(conn, made.effect_id))
 
     def begun(effect):
         return c.do(
@@ -361,7 +367,7 @@ def _sweep(db, age_us):
 
 
 def _send_several(db):
-    ids = [effects.request(db, work_records.intent(key)).effect_id for key in "xyz"]
+    ids = [effects.request(db, work_records.effect_request(key)).effect_id for key in "xyz"]
     requested = [(effect, work_records.REPLAYS) for effect in effect_view.views(db.conn, ids)]
     rest = work_records.REPLAYS, Success(b"ok"), work_records.DELAYS, 1
     begun = beginning.begin_all(db, requested, worker="w")
@@ -390,15 +396,17 @@ def walks(db, rows, *, level="2"):
 
     def some(conn):
         receipts.store_receipts(
-            app_context.on(conn), [work_records.arrival(f"e{n}") for n in range(20)]
+            app_context.on(conn), [work_records.new_receipt(f"e{n}") for n in range(20)]
         )
         work_records.unknown_effect(app_context.on(conn), "d")
         order = effects.OrderedEffect(domain="d", key="k", version=10**7, policy=OrderPolicy.STRICT)
-        requested = effects.request(app_context.on(conn), work_records.intent("s", order=order))
-        work_records.begun(app_context.on(conn), requested.effect_id)
-        work_records.confirmed(app_context.on(conn), "c")
+        requested = effects.request(
+            app_context.on(conn), work_records.effect_request("s", order=order)
+        )
+        work_records.begin_attempt(app_context.on(conn), requested.effect_id)
+        work_records.confirmed_effect(app_context.on(conn), "c")
         later = replace(order, version=10**7 + 1)
-        effects.request(app_context.on(conn), work_records.intent("t", order=later))
+        effects.request(app_context.on(conn), work_records.effect_request("t", order=later))
 
     def disable_autovacuum(conn):
         # With statistics that show a table of one page, the planner rightly scans it.

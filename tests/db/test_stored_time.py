@@ -17,7 +17,7 @@ from landed.inbox import receipts
 from tests.support.deliveries import TYPE, application, prepare
 from tests.support.internals import SystemClock
 from tests.support.transactions import transact
-from tests.support.work_records import arrival
+from tests.support.work_records import new_receipt
 
 HOUR_MS = 3_600_000
 
@@ -54,7 +54,7 @@ def life(folder: Path, host: Host, reported: list[Any] | None = None) -> Iterato
 
 
 def receive(runtime: Any) -> None:
-    given = arrival("e1", b'{"id":"i1","cents":1}', handlers=(f"shop.bill/{TYPE}",))
+    given = new_receipt("e1", b'{"id":"i1","cents":1}', handlers=(f"shop.bill/{TYPE}",))
     transact(
         runtime.engine, lambda conn: receipts.store_receipts(runtime.app_context.on(conn), [given])
     )

@@ -12,7 +12,6 @@ from sqlalchemy.orm import Session
 
 from tests.support.async_drivers import ASYNC_DRIVERS, async_url
 from tests.support.databases import AppDb, on_postgres
-from tests.support.declared_shop import Shop
 from tests.support.internals import (
     NotInTransactionError,
     RetryTransactionError,
@@ -21,6 +20,7 @@ from tests.support.internals import (
     order_heads,
 )
 from tests.support.sample_app import notes
+from tests.support.sample_shop import Shop
 
 
 def enqueue(shop: Shop, conn: Connection) -> bool:

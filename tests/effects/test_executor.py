@@ -20,19 +20,20 @@ from landed.effects.store.records import effect_queue
 from landed.worker.store import claims
 from tests.support import manual_worker, work_records
 from tests.support.databases import on_postgres
-from tests.support.fake_api import fake_apis
+from tests.support.fake_api import serve_fake_api
 from tests.support.internals import SystemClock
+from tests.support.manual_clock import ManualClock
 from tests.support.sample_app import until
 
 
 async def test_every_attempt_sends_the_stored_bytes_and_key(app_db):
-    with fake_apis(faults=deque(["status:429", "status:429"])) as far:
-        async with manual_worker.acme(app_db, far) as acme:
-            effect_id = acme.ask("k1")
+    with serve_fake_api(faults=deque(["status:429", "status:429"])) as fake_api:
+        async with manual_worker.acme(app_db, fake_api) as acme:
+            effect_id = acme.enqueue("k1")
             effect = await acme.settle(effect_id)
             assert effect.state is EffectState.CONFIRMED
-            assert len(far.requests) == 3
-            assert {(key, body) for key, _, body in far.requests} == {
+            assert len(fake_api.requests) == 3
+            assert {(key, body) for key, _, body in fake_api.requests} == {
                 (str(effect.idempotency_key), effect.payload)
             }
 
@@ -61,9 +62,9 @@ async def test_an_effects_outcome_is_stored_even_if_its_text_has_characters_that
         return result
 
     async with manual_worker.acme(app_db, send=send) as acme:
-        effect_id = acme.ask("k1")
+        effect_id = acme.enqueue("k1")
         await acme.executor.run_once()
-        assert acme.see(effect_id).state is state
+        assert acme.read_effect(effect_id).state is state
         assert [row.ended_at is None for row in acme.attempts(effect_id)] == [False]
 
 
@@ -82,10 +83,10 @@ async def test_a_received_outcome_is_stored_although_the_worker_is_cancelled(app
             asyncio.current_task().cancel()
 
     async with manual_worker.acme(app_db, send=send, on_event=cancel) as acme:
-        effect_id = acme.ask("k1")
+        effect_id = acme.enqueue("k1")
         with pytest.raises(asyncio.CancelledError):
             await acme.executor.run_once()
-        assert acme.see(effect_id).state is EffectState.CONFIRMED
+        assert acme.read_effect(effect_id).state is EffectState.CONFIRMED
 
 
 async def test_an_attempt_sends_nothing_if_the_commit_that_starts_it_has_an_unknown_result(
@@ -103,19 +104,21 @@ async def test_an_attempt_sends_nothing_if_the_commit_that_starts_it_has_an_unkn
             raise StorageError("the connection broke", is_outcome_known=False)
         return made
 
-    with fake_apis() as far:
-        async with manual_worker.acme(app_db, far) as acme:
-            effect_id = acme.ask("k1")
+    with serve_fake_api() as fake_api:
+        async with manual_worker.acme(app_db, fake_api) as acme:
+            effect_id = acme.enqueue("k1")
             monkeypatch.setattr(Database, "transact", transact)
             with pytest.raises(StorageError):
                 await acme.executor.run_once()
             monkeypatch.undo()
             assert acme.hosts.room(100) == 8, "no place is kept for it"
-            await until(lambda: acme.see(effect_id).state is not EffectState.SENDING)
-            assert acme.see(effect_id).state is EffectState.RETRY, "it is known to be unsent"
-            assert far.requests == []
+            await until(lambda: acme.read_effect(effect_id).state is not EffectState.SENDING)
+            assert acme.read_effect(effect_id).state is EffectState.RETRY, (
+                "it is known to be unsent"
+            )
+            assert fake_api.requests == []
             assert (await acme.settle(effect_id)).state is EffectState.CONFIRMED
-            assert far.effects == 1
+            assert fake_api.effects == 1
 
 
 async def test_a_start_that_was_rolled_back_unnoticed_does_not_end_another_workers_attempt(
@@ -136,29 +139,31 @@ async def test_a_start_that_was_rolled_back_unnoticed_does_not_end_another_worke
             await real(database, roll_back)
         app_db.call(claims.move, effect_id, queue=effect_queue(work_records.API), delay_us=0)
         others.append(asyncio.create_task(acme.executor.run_once()))
-        await until(lambda: far.requests)
+        await until(lambda: fake_api.requests)
         others.extend(asyncio.all_tasks())
         raise StorageError("the connection broke", is_outcome_known=False)
 
     others = []
-    with fake_apis(has_keys=False, faults=deque(["wait"])) as far:
-        async with manual_worker.acme(app_db, far, contract=work_records.NOTHING) as acme:
-            effect_id = acme.ask("k1")
+    with serve_fake_api(has_keys=False, faults=deque(["wait"])) as fake_api:
+        async with manual_worker.acme(
+            app_db, fake_api, contract=work_records.NO_GUARANTEES
+        ) as acme:
+            effect_id = acme.enqueue("k1")
             monkeypatch.setattr(Database, "transact", transact)
             with pytest.raises(StorageError):
                 await acme.executor.run_once()
             await until(lambda: asyncio.all_tasks() <= set(others))  # its cleanup has ended
-            state = acme.see(effect_id).state
-            far.gate.set()
+            state = acme.read_effect(effect_id).state
+            fake_api.gate.set()
             await others[0]
             assert state is EffectState.SENDING, "a retry would execute it twice"
             assert (await acme.settle(effect_id)).state is EffectState.CONFIRMED
-            assert far.effects == 1
+            assert fake_api.effects == 1
 
 
 async def test_no_database_connection_is_held_while_an_effect_waits_for_its_response(app_db):
-    with fake_apis(fault="wait") as far:
-        async with manual_worker.acme(app_db, far) as acme:
+    with serve_fake_api(fault="wait") as fake_api:
+        async with manual_worker.acme(app_db, fake_api) as acme:
             single = app_db.open(pool_size=1)
             single.pool._max_overflow = 0
             single.pool._timeout = 5
@@ -166,14 +171,14 @@ async def test_no_database_connection_is_held_while_an_effect_waits_for_its_resp
                 acme.worker_context, database=Database(single, acme.worker_context.database.context)
             )
             executor = Executor(worker_context, work_records.API, acme.hosts)
-            effect_id = acme.ask("k1")
+            effect_id = acme.enqueue("k1")
             running = asyncio.ensure_future(executor.run_once())
-            await until(lambda: len(far.requests) == 1)
+            await until(lambda: len(fake_api.requests) == 1)
             assert single.pool.checkedout() == 0
             await worker_context.database.transact(lambda db: db.now_us())
-            far.gate.set()
+            fake_api.gate.set()
             await running
-            assert acme.see(effect_id).state is EffectState.CONFIRMED
+            assert acme.read_effect(effect_id).state is EffectState.CONFIRMED
 
 
 @on_postgres
@@ -181,9 +186,9 @@ async def test_no_database_connection_is_held_while_an_effect_waits_for_its_resp
 async def test_a_workers_clock_affects_neither_leases_nor_due_times(app_db, off_s):
     """On PostgreSQL; on SQLite every worker is on one machine and shares its clock."""
 
-    wrong = manual_worker.Turned(int(SystemClock().wall_ms() + off_s * 1000))
+    wrong = ManualClock(int(SystemClock().wall_ms() + off_s * 1000))
     async with manual_worker.acme(app_db, clock=wrong) as acme:
-        acme.ask("k1")
+        acme.enqueue("k1")
         queue = effect_queue(work_records.API)
 
         def claim(db):
@@ -200,11 +205,11 @@ async def test_crash_recovery_rechecks_that_an_attempt_is_overdue_before_abandon
 ):
     """What it found overdue was resent meanwhile: the newer attempt is in time."""
     async with manual_worker.acme(app_db, send=manual_worker.forever) as acme:
-        effect_id = acme.ask("k1")
-        app_db.call(work_records.begun, effect_id, acme.contract)
+        effect_id = acme.enqueue("k1")
+        app_db.call(work_records.begin_attempt, effect_id, acme.contract)
         monkeypatch.setattr(ending, "find_overdue", lambda *_args, **_more: [effect_id])
         assert await acme.recovery.run_once() == 0
-        assert acme.see(effect_id).state is EffectState.SENDING
+        assert acme.read_effect(effect_id).state is EffectState.SENDING
 
 
 # --- Attempts that start and end in one transaction
@@ -214,7 +219,7 @@ MANY = 6
 
 
 def seen(acme, ids):
-    return [acme.see(effect_id) for effect_id in ids]
+    return [acme.read_effect(effect_id) for effect_id in ids]
 
 
 @pytest.mark.parametrize("is_kept", [True, False])
@@ -232,8 +237,8 @@ async def test_outcomes_are_stored_one_by_one_after_their_batch_commit_fails(
             raise StorageError("the connection broke", is_outcome_known=False)
         return await real(worker_context, work)
 
-    with fake_apis() as far:
-        async with manual_worker.acme(app_db, far) as acme:
+    with serve_fake_api() as fake_api:
+        async with manual_worker.acme(app_db, fake_api) as acme:
             ids = acme.enqueue_many(f"k{n}" for n in range(MANY))
             made = await acme.executor.take(MANY)
             monkeypatch.setattr(Database, "transact", transact)
@@ -242,7 +247,7 @@ async def test_outcomes_are_stored_one_by_one_after_their_batch_commit_fails(
             assert {effect.state for effect in seen(acme, ids)} == {EffectState.CONFIRMED}
             rows = [acme.attempts(effect_id) for effect_id in ids]
             assert [(r.outcome, r.late_outcome) for (r,) in rows] == [("success", None)] * MANY
-            assert far.effects == MANY
+            assert fake_api.effects == MANY
 
 
 class Away:
@@ -278,10 +283,10 @@ async def test_a_success_confirms_an_effect_even_if_its_attempt_was_abandoned_an
         raise StorageError("the connection broke", is_outcome_known=False)
 
     monkeypatch.setattr(attempt_runner.AttemptRunner, "_store_group", fails)
-    async with manual_worker.acme(app_db, send=send, contract=work_records.NOTHING) as acme:
+    async with manual_worker.acme(app_db, send=send, contract=work_records.NO_GUARANTEES) as acme:
         ids = acme.enqueue_many("ab")
         made = await acme.executor.take(2)
-        acme.outdate(ids[0])
+        acme.expire_attempt(ids[0])
         await acme.recovery.run_once()
         await asyncio.gather(*map(acme.executor.work, made))
         assert {effect.state for effect in seen(acme, ids)} == {EffectState.CONFIRMED}
@@ -292,8 +297,10 @@ async def test_a_worker_keeps_received_effect_outcomes_during_a_database_outage_
     app_db, monkeypatch
 ):
     """Without a lookup, a discarded response would leave the outcome permanently unknown."""
-    with fake_apis() as far:
-        async with manual_worker.acme(app_db, far, contract=work_records.NOTHING) as acme:
+    with serve_fake_api() as fake_api:
+        async with manual_worker.acme(
+            app_db, fake_api, contract=work_records.NO_GUARANTEES
+        ) as acme:
             ids = acme.enqueue_many(f"k{n}" for n in range(MANY))
             away = Away(monkeypatch, tries=50)
             await acme.executor.run_once()
@@ -303,8 +310,8 @@ async def test_a_worker_keeps_received_effect_outcomes_during_a_database_outage_
 
 async def test_a_stopping_worker_does_not_wait_for_an_unavailable_database(app_db, monkeypatch):
     monkeypatch.setattr(attempt_runner, "SHUTDOWN_S", 0.0)
-    with fake_apis() as far:
-        async with manual_worker.acme(app_db, far) as acme:
+    with serve_fake_api() as fake_api:
+        async with manual_worker.acme(app_db, fake_api) as acme:
             ids = acme.enqueue_many(f"k{n}" for n in range(MANY))
             away = Away(monkeypatch, tries=None)
             working = asyncio.create_task(acme.executor.run_once())

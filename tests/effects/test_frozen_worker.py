@@ -10,7 +10,7 @@ from landed import Api
 from landed.outbox import OutgoingMessage
 from landed.outbox.sinks import HttpSink
 from tests.support.databases import on_sqlite
-from tests.support.fake_api import fake_apis
+from tests.support.fake_api import serve_fake_api
 from tests.support.internals import SystemClock
 from tests.support.sample_app import SampleApp
 from tests.support.sdk_clients import CLIENTS, serve
@@ -58,7 +58,7 @@ async def test_a_worker_paused_past_its_deadline_while_connecting_sends_no_reque
     async def ship_async(api, order: int):
         return await api.post("/effects", json={}, extensions={"trace": pause_async})
 
-    with fake_apis() as provider:
+    with serve_fake_api() as provider:
         register = app.landed.effect(Api("carrier", provider.url), key="{order}", backoff=3600)
         effect = register(ship_async if is_async else ship)
         async with app:
@@ -115,7 +115,7 @@ async def test_the_outbox_http_sink_sends_nothing_if_its_process_was_suspended_p
         data=b"{}",
         created_at=datetime(2026, 1, 1, tzinfo=UTC),
     )
-    with fake_apis() as consumer:
+    with serve_fake_api() as consumer:
         sink = HttpSink(f"{consumer.url}/effects", clock=SlowClock(), options={"http": http})
         with pytest.raises(httpx.ConnectTimeout, match="before the request was sent"):
             await sink.send(message)

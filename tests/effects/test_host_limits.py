@@ -19,6 +19,7 @@ from landed.testing import harness_sync
 from landed.worker.dispatch.context import WorkerSettings
 from tests.support import manual_worker, work_records
 from tests.support.databases import on_sqlite
+from tests.support.manual_clock import ManualClock
 from tests.support.sample_app import SampleApp
 
 
@@ -35,7 +36,7 @@ def create_limiter(clock, *, worker_settings=None, on_event=ignore_event):
 
 
 def test_the_circuit_breaker_opens_after_repeated_failures_and_closes_after_a_successful_probe():
-    clock = manual_worker.Turned()
+    clock = ManualClock(1_800_000_000_000)
     hosts = create_limiter(clock)
     for _ in range(3):
         assert hosts.reserve_up_to(1) == 1
@@ -51,7 +52,7 @@ def test_the_circuit_breaker_opens_after_repeated_failures_and_closes_after_a_su
 def test_the_circuit_breaker_probes_an_api_less_often_if_each_failed_probe_needs_an_operator(
     is_costly, most
 ):
-    clock, probes = manual_worker.Turned(), 0
+    clock, probes = ManualClock(1_800_000_000_000), 0
     hosts = create_limiter(clock)
     for _ in range(3600):
         if hosts.reserve_up_to(1):
@@ -73,23 +74,23 @@ async def test_a_long_outage_lengthens_the_pause_only_if_unknown_outcomes_need_a
         sent.append(attempt)
         return Ambiguous()
 
-    clock, sent = manual_worker.Turned(), []
+    clock, sent = ManualClock(1_800_000_000_000), []
     async with manual_worker.acme(
         app_db,
-        contract=replace(work_records.NOTHING, ambiguity=ambiguity),
+        contract=replace(work_records.NO_GUARANTEES, ambiguity=ambiguity),
         worker_settings=WorkerSettings(breaker_after=1, breaker_s=10.0, breaker_max_s=40.0),
         clock=clock,
         send=time_out,
     ) as acme:
         for key, then_s in (("first", 3600), ("probe", 41), ("next probe", 0)):
-            acme.ask(key)
+            acme.enqueue(key)
             await acme.executor.run_once()
             clock.advance(then_s)
     assert len(sent) == 2 + is_probed
 
 
 async def test_a_waiting_resend_gets_a_freed_slot_before_a_first_attempt():
-    hosts = create_limiter(manual_worker.Turned())
+    hosts = create_limiter(ManualClock(1_800_000_000_000))
     assert hosts.reserve_up_to(100) == CONCURRENCY
     resend = asyncio.create_task(hosts.reserve_for_resend())
     await asyncio.sleep(0)
@@ -98,7 +99,7 @@ async def test_a_waiting_resend_gets_a_freed_slot_before_a_first_attempt():
 
 
 async def test_a_call_to_another_host_does_not_raise_the_concurrency_limit_of_the_apis_own():
-    hosts = create_limiter(manual_worker.Turned())
+    hosts = create_limiter(ManualClock(1_800_000_000_000))
     assert hosts.reserve_up_to(1) == 1
     slot = Slot(hosts, uuid4(), 30, None)
     assert await slot.enter("other.example")

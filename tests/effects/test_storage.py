@@ -24,7 +24,7 @@ from tests.support.transactions import transact
 
 
 def enqueue(db, key, payload=None, **more):
-    return db.call(effects.request, work_records.intent(key, payload, **more))
+    return db.call(effects.request, work_records.effect_request(key, payload, **more))
 
 
 def ordered(version=None, policy=OrderPolicy.STRICT, key="inv-1"):
@@ -33,16 +33,16 @@ def ordered(version=None, policy=OrderPolicy.STRICT, key="inv-1"):
 
 def test_a_replacement_is_rejected_while_the_earlier_effect_may_be_executed(app_db):
     before = app_db.call(work_records.unknown_effect, "rev/1")
-    revision = work_records.intent("rev/2", {"cents": 900})
+    revision = work_records.effect_request("rev/2", {"cents": 900})
     with pytest.raises(NotReplaceableError):
         app_db.call(effects.revise, before.effect_id, revision)
-    rejected = app_db.call(work_records.attempted, before.effect_id, RejectedByApi(b"no", "402"))
+    rejected = app_db.call(work_records.run_attempt, before.effect_id, RejectedByApi(b"no", "402"))
     assert rejected.state is EffectState.REJECTED
     made = app_db.call(effects.revise, before.effect_id, revision)
     with app_db.engine.connect() as conn:
         old, new = (
-            work_records.seen(conn, before.effect_id),
-            work_records.seen(conn, made.effect_id),
+            work_records.read_effect(conn, before.effect_id),
+            work_records.read_effect(conn, made.effect_id),
         )
     assert made.is_created
     assert old.superseded_by == new.effect_id
@@ -67,12 +67,12 @@ def test_an_order_version_conflict_with_a_concurrent_enqueue_leaves_the_transact
 
     def enqueue_second(conn):
         with pytest.raises(OrderConflictError):
-            effects.request(app_db.on(conn), work_records.intent("b", order=order))
+            effects.request(app_db.on(conn), work_records.effect_request("b", order=order))
         return conn.scalars(select(effect_rows.c.effect_key)).all()
 
     with ThreadPoolExecutor(1) as pool:
         with app_db.open().begin() as first:
-            effects.request(app_db.on(first), work_records.intent("a", order=order))
+            effects.request(app_db.on(first), work_records.effect_request("a", order=order))
             waiting = pool.submit(app_db.transact, enqueue_second)
             _wait_for_a_lock(app_db)
         assert waiting.result(60) == ["a"]
@@ -81,15 +81,15 @@ def test_an_order_version_conflict_with_a_concurrent_enqueue_leaves_the_transact
 def test_effects_with_the_same_order_key_are_ordered_separately_for_each_api(app_db):
 
     def _requested(api, version):
-        intent = work_records.intent(api, order=ordered(version, OrderPolicy.LATEST_WINS))
+        intent = work_records.effect_request(api, order=ordered(version, OrderPolicy.LATEST_WINS))
         intent = structs.replace(intent, api=api)
         return app_db.call(effects.request, intent).effect_id
 
     older, newer = _requested("elsewhere", 1), _requested(work_records.API, 2)
-    app_db.call(work_records.attempted, newer, Success(b"", None, "200"))
+    app_db.call(work_records.run_attempt, newer, Success(b"", None, "200"))
     with app_db.engine.connect() as conn:
-        assert work_records.seen(conn, older).state is EffectState.PENDING
-        assert ordering.newer_confirmed_us(conn, work_records.seen(conn, older)) is None
+        assert work_records.read_effect(conn, older).state is EffectState.PENDING
+        assert ordering.newer_confirmed_us(conn, work_records.read_effect(conn, older)) is None
 
 
 def test_concurrent_transactions_that_enqueue_one_new_key_share_one_row(app_db):
@@ -102,13 +102,13 @@ def test_concurrent_transactions_that_enqueue_one_new_key_share_one_row(app_db):
                 engines[number],
                 lambda conn, n=n: effects.request(
                     app_db.on(conn),
-                    work_records.intent("k", cause=Cause(kind="local", id=f"{number}-{n}")),
+                    work_records.effect_request("k", cause=Cause(kind="local", id=f"{number}-{n}")),
                 ),
             )
             for n in range(each)
         ]
 
-    results = work_records.together(*(lambda n=n: enqueue_many(n) for n in range(writers)))
+    results = work_records.run_concurrently(*(lambda n=n: enqueue_many(n) for n in range(writers)))
     flat = [requested for result in results for requested in result]
     assert len({requested.effect_id for requested in flat}) == 1
     assert sum(requested.is_created for requested in flat) == 1
@@ -126,14 +126,14 @@ def test_the_check_for_a_newer_effect_version_waits_for_a_concurrently_starting_
     """
     older, newer = (
         app_db.call(
-            effects.request, work_records.intent(f"k{version}", order=ordered(version))
+            effects.request, work_records.effect_request(f"k{version}", order=ordered(version))
         ).effect_id
         for version in (1, 2)
     )
 
     def is_overtaken(conn, effect_id):
         return ordering.is_overtaken(
-            conn, work_records.seen(conn, effect_id), work_records.TOMBSTONED
+            conn, work_records.read_effect(conn, effect_id), work_records.TOMBSTONED
         )
 
     begins = (
@@ -170,9 +170,9 @@ def test_only_one_of_two_workers_starts_an_attempt(app_db):
     app_context = app_db.app_context
     requested = enqueue(app_db, "k")
     with app_db.engine.connect() as conn:
-        effect = work_records.seen(conn, requested.effect_id)
+        effect = work_records.read_effect(conn, requested.effect_id)
     engines = [app_db.open() for _ in range(4)]
-    results = work_records.together(
+    results = work_records.run_concurrently(
         *(
             lambda engine=engine: transact(
                 engine,

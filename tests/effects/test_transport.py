@@ -15,7 +15,7 @@ from landed.effects.call.client import RequestRecorder
 from landed.effects.network.transport import SendDeadline, is_public, pin_public_address
 from landed.effects.rules.states import Ambiguous, NotSent
 from tests.support import work_records
-from tests.support.fake_api import fake_apis
+from tests.support.fake_api import serve_fake_api
 from tests.support.internals import SystemClock
 
 
@@ -86,7 +86,7 @@ def test_the_ssrf_check_classifies_external_addresses_as_public():
 
 
 async def test_a_public_only_api_sends_no_request_to_an_internal_address():
-    with fake_apis() as far:
+    with serve_fake_api() as far:
         for url in (far.url, f"http://localhost:{far.port}/", "file:///etc/passwd", "http://"):
             assert isinstance(await send(url, api=Api("acme", public_only=True)), NotSent)
         assert far.requests == []

@@ -55,11 +55,11 @@ def case(effect, contract=work_records.REPLAYS):
 
 
 def enqueue(db, key="k", contract=work_records.REPLAYS, **more):
-    return db.call(effects.request, work_records.intent(key, contract=contract, **more))
+    return db.call(effects.request, work_records.effect_request(key, contract=contract, **more))
 
 
 def begin(db, requested, contract=work_records.REPLAYS):
-    return db.call(work_records.begun, requested.effect_id, contract)
+    return db.call(work_records.begin_attempt, requested.effect_id, contract)
 
 
 def end(db, begun, result, contract=work_records.REPLAYS, number=None, delays=work_records.DELAYS):
@@ -71,7 +71,7 @@ def end(db, begun, result, contract=work_records.REPLAYS, number=None, delays=wo
 def abandon(db, begun):
     def work(conn):
         conn.execute(update(effect_rows).values(send_deadline=0))
-        effect = work_records.seen(conn, begun.effect.effect_id)
+        effect = work_records.read_effect(conn, begun.effect.effect_id)
         assert ending.find_overdue(db.on(conn), limit=9) == [effect.effect_id]
         return ending.abandon(db.on(conn), effect, work_records.REPLAYS, delays=work_records.DELAYS)
 
@@ -82,7 +82,7 @@ def lookup(db, effect, result, contract=work_records.REPLAYS, method=Method.LOOK
     return db.transact(
         lambda conn: lookups.record_lookup(
             db.on(conn),
-            work_records.seen(conn, effect.effect_id),
+            work_records.read_effect(conn, effect.effect_id),
             contract,
             result,
             evidence=lookups.Evidence(method=method),
@@ -93,7 +93,7 @@ def lookup(db, effect, result, contract=work_records.REPLAYS, method=Method.LOOK
 
 def now(db, effect):
     with db.engine.connect() as conn:
-        return work_records.seen(conn, effect.effect_id)
+        return work_records.read_effect(conn, effect.effect_id)
 
 
 def queues(db):
@@ -145,7 +145,9 @@ def test_two_successes_open_an_incident_unless_the_api_deduplicates(app_db, orde
             end(app_db, *ends[number], contract)
         assert now(app_db, first.effect).state is EffectState.CONFIRMED
     with app_db.engine.connect() as conn:
-        opened = [(keys[row["subject_id"]], row["kind"]) for row in work_records.open_reviews(conn)]
+        opened = [
+            (keys[row["subject_id"]], row["kind"]) for row in work_records.open_incidents(conn)
+        ]
     assert opened == [("duplicate", "duplicate")]
 
 
@@ -261,7 +263,7 @@ def test_an_operators_resolution_of_an_unknown_effect_needs_evidence_and_is_reco
 
 @pytest.mark.parametrize("verb", ["requeue", "cancel", "reconcile"])
 def test_operator_actions_are_rejected_for_a_terminal_effect(app_db, verb):
-    effect = app_db.call(work_records.confirmed, "k")
+    effect = app_db.call(work_records.confirmed_effect, "k")
     with pytest.raises(ActionRejectedError, match="it is confirmed"):
         app_db.call(getattr(effect_actions, verb), action(), case(effect))
 
@@ -296,7 +298,7 @@ def test_a_lookup_result_from_before_a_resend_does_not_change_the_effect(app_db)
 async def test_a_late_success_that_races_with_a_new_attempt_is_not_lost(app_db, monkeypatch):
     async with manual_worker.acme(app_db) as acme:
         app_context, contract = acme.worker_context.database.context, acme.contract
-        effect_id = acme.ask("k")
+        effect_id = acme.enqueue("k")
 
         def begin(worker):
             return app_db.transact(
@@ -316,13 +318,13 @@ async def test_a_late_success_that_races_with_a_new_attempt_is_not_lost(app_db, 
             )
 
         first = begin("w1")
-        acme.outdate(effect_id)
+        acme.expire_attempt(effect_id)
         assert app_db.transact(
             lambda c: ending.abandon(
                 app_context.on(c), view(c, effect_id), contract, delays=work_records.DELAYS
             )
         )
-        assert acme.see(effect_id).state is EffectState.UNKNOWN
+        assert acme.read_effect(effect_id).state is EffectState.UNKNOWN
         begun = []
 
         def view_and_then(conn, wanted):
@@ -333,6 +335,6 @@ async def test_a_late_success_that_races_with_a_new_attempt_is_not_lost(app_db, 
 
         monkeypatch.setattr(late_responses, "view", view_and_then)
         end(first.effect, Success(b"ok"), attempt_no=1)
-        assert acme.see(effect_id).has_late_success
+        assert acme.read_effect(effect_id).has_late_success
         end(begun[0].effect, Ambiguous("no answer"))
-        assert acme.see(effect_id).state is EffectState.CONFIRMED
+        assert acme.read_effect(effect_id).state is EffectState.CONFIRMED

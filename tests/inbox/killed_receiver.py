@@ -22,8 +22,8 @@ from sqlalchemy import event
 from landed.db.connection import AppContext
 from tests.support import forked
 from tests.support.databases import APP_NAME, DIGEST_KEY, AppDb
-from tests.support.deliveries import cloudevents, door
-from tests.support.lines import kill_with_children, next_line
+from tests.support.deliveries import cloudevents, open_endpoint
+from tests.support.process_output import kill_with_children, next_line
 
 
 @contextmanager
@@ -114,14 +114,14 @@ async def _live(request: Mapping[str, Any], writer: int) -> None:
             os.kill(os.getpid(), signal.SIGKILL)
 
     db = AppDb("", request["url"], AppContext(APP_NAME, DIGEST_KEY), None)  # type: ignore[arg-type]
-    async with door(db, cloudevents(), on_event=on_event) as at:
+    async with open_endpoint(db, cloudevents(), on_event=on_event) as endpoint:
         # What opens and beats is not what is killed here.
-        at.intake.verifier()
-        at.intake._start_maintenance = lambda: None  # type: ignore[method-assign]
-        _arm(at.runtime.engine, kill)
+        endpoint.receiver.verifier()
+        endpoint.receiver._start_maintenance = lambda: None  # type: ignore[method-assign]
+        _arm(endpoint.runtime.engine, kill)
 
         async def deliver(wanted: Mapping[str, Any]) -> None:
-            response = await at.post(at.cloudevent(**wanted))
+            response = await endpoint.post(endpoint.cloudevent(**wanted))
             reported = {
                 "status": response.status_code,
                 "disposition": response.headers.get("landed-disposition"),

@@ -8,7 +8,6 @@ import pytest
 from sqlalchemy import select, text
 from sqlalchemy.exc import DBAPIError
 
-from tests.support.declared_shop import Shop
 from tests.support.internals import (
     RetryTransactionError,
     effect_causes,
@@ -18,6 +17,7 @@ from tests.support.internals import (
     tasks,
 )
 from tests.support.sample_app import note
+from tests.support.sample_shop import Shop
 
 
 def billing(app_db) -> Shop:

@@ -11,15 +11,15 @@ from landed.ops.worker import LOADERS
 from landed.worker.execution.runner import TaskRunner
 from tests.ops.test_retention import event_ids, expire
 from tests.support.databases import AppDb
-from tests.support.deliveries import TYPE, door
+from tests.support.deliveries import TYPE, open_endpoint
 from tests.support.internals import incidents
 
 INVOICE = {"type": TYPE, "data": {"id": "481", "cents": 1200}}
 
 
-async def handle(at) -> int:
+async def handle(endpoint) -> int:
     """Let the handlers run; returns how many events they saw."""
-    runtime = at.runtime
+    runtime = endpoint.runtime
     loop = TaskRunner(
         Database(runtime.engine, runtime.app_context),
         runtime.registry,
@@ -36,18 +36,18 @@ async def handle(at) -> int:
 async def test_redelivery_is_a_duplicate_before_and_after_retention_deletes_the_event(
     app_db: AppDb,
 ):
-    async with door(app_db) as at:
-        await at.post(at.webhook(INVOICE))
-        assert await handle(at) == 1
+    async with open_endpoint(app_db) as endpoint:
+        await endpoint.post(endpoint.webhook(INVOICE))
+        assert await handle(endpoint) == 1
         for days, stored in ((0, 1), (2, 0), (2, 0)):
             expire(app_db, days=days)
             assert len(event_ids(app_db)) == stored
-            again = await at.post(at.webhook(INVOICE))
+            again = await endpoint.post(endpoint.webhook(INVOICE))
             assert again.headers["landed-disposition"] == "duplicate"
-            other = await at.post(at.webhook(INVOICE | {"data": {"cents": stored}}))
+            other = await endpoint.post(endpoint.webhook(INVOICE | {"data": {"cents": stored}}))
             assert other.headers["landed-disposition"] == "conflict"
             close_reviews(app_db)
-            assert await handle(at) == 0
+            assert await handle(endpoint) == 0
 
 
 def close_reviews(db: AppDb) -> None:

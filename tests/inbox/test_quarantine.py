@@ -32,7 +32,7 @@ def perform(reason="looked at it", actor="ann", id=None):
 
 
 def set_aside(db, id="e", **more):
-    arrival = work_records.arrival(
+    arrival = work_records.new_receipt(
         id, disposition=QuarantinedEvent(QuarantineReason.UNSUPPORTED_TYPE, "new"), **more
     )
     return db.transact(lambda conn: receipts.store_receipts(db.on(conn), [arrival]))[0].receipt_id
@@ -64,7 +64,7 @@ def test_releasing_a_quarantined_event_whose_type_is_now_ignored_finishes_it_wit
 def test_concurrent_release_and_reject_actions_result_in_one_decision(app_db):
     receipt_id = set_aside(app_db)
     engines = [app_db.open() for _ in range(3)]
-    results = work_records.together(
+    results = work_records.run_concurrently(
         lambda: release(app_db, receipt_id, perform(actor="ann"), engine=engines[0]),
         lambda: release(app_db, receipt_id, perform(actor="bob"), engine=engines[1]),
         lambda: transact(
@@ -94,13 +94,15 @@ def test_an_event_released_from_quarantine_does_not_duplicate_an_existing_effect
 ):
     receipt_id = set_aside(app_db)
     first = app_db.transact(
-        lambda conn: effects.request(app_db.on(conn), work_records.intent("invoice/1"))
+        lambda conn: effects.request(app_db.on(conn), work_records.effect_request("invoice/1"))
     )
     release(app_db, receipt_id)
     again = app_db.transact(
         lambda conn: effects.request(
             app_db.on(conn),
-            work_records.intent("invoice/1", cause=Cause(kind="receipt", id=str(receipt_id))),
+            work_records.effect_request(
+                "invoice/1", cause=Cause(kind="receipt", id=str(receipt_id))
+            ),
         )
     )
     assert (again.effect_id, again.is_created) == (first.effect_id, False)

@@ -19,8 +19,8 @@ from tests.support.deliveries import (
     TYPE,
     application,
     cloudevents,
-    door,
     ignore,
+    open_endpoint,
     whsec,
 )
 from tests.support.internals import SystemClock, all_tasks, receipt_conflicts, receipts
@@ -36,9 +36,9 @@ def signed_time(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(SystemClock, "wall_ms", lambda _self: 1_767_225_600_000)
 
 
-async def outcome(at, request) -> str | int:
+async def outcome(endpoint, request) -> str | int:
     """Post a delivery, and return its disposition or else the status of its rejection."""
-    response = await at.post(request)
+    response = await endpoint.post(request)
     return response.headers.get("landed-disposition", response.status_code)
 
 
@@ -53,75 +53,83 @@ def one(db: AppDb, table):
 
 
 async def test_a_signed_event_is_stored_durably_before_it_is_acknowledged(app_db: AppDb):
-    async with door(app_db) as at:
-        response = await at.post(at.webhook(INVOICE))
+    async with open_endpoint(app_db) as endpoint:
+        response = await endpoint.post(endpoint.webhook(INVOICE))
         assert response.status_code == 200
         assert response.headers["landed-disposition"] == "accepted"
         held = one(app_db, receipts)
         assert str(held.receipt_id) == response.headers["landed-receipt"]
         assert (held.source, held.event_source, held.event_id) == ("shop", "shop", "msg_1")
         assert (held.auth_key_id, held.identity_rule) == ("shop-1", "field")
-        assert at.counts() == {"receipts": 1, "tasks": 1}
+        assert endpoint.counts() == {"receipts": 1, "tasks": 1}
 
 
 async def test_a_duplicate_webhook_adds_no_row_and_returns_the_first_receipt(app_db: AppDb):
-    async with door(app_db) as at:
-        first = await at.post(at.webhook(INVOICE))
-        before = at.counts()
-    async with door(app_db) as at:
-        again = await at.post(at.webhook(INVOICE, at_s=at.now_s() - 1))
+    async with open_endpoint(app_db) as endpoint:
+        first = await endpoint.post(endpoint.webhook(INVOICE))
+        before = endpoint.counts()
+    async with open_endpoint(app_db) as endpoint:
+        again = await endpoint.post(endpoint.webhook(INVOICE, at_s=endpoint.now_s() - 1))
         assert again.status_code == 200
         assert again.headers["landed-disposition"] == "duplicate"
         assert again.headers["landed-receipt"] == first.headers["landed-receipt"]
-        assert at.counts() == before
+        assert endpoint.counts() == before
 
 
 async def test_unauthenticated_delivery_is_not_stored(app_db: AppDb):
-    async with door(app_db) as at:
+    async with open_endpoint(app_db) as endpoint:
         spaced = b'{ "type": "invoice.finalized" }'
-        unsigned = at.webhook(INVOICE)
+        unsigned = endpoint.webhook(INVOICE)
         del unsigned["headers"]["webhook-signature"]
         rejected = [
-            await at.post(at.webhook(INVOICE, key=b"another secret altogether")),
-            await at.post(at.webhook(INVOICE, key=NEXT_KEY.secret)),
-            await at.post(at.webhook(spaced) | {"content": json.dumps(json.loads(spaced))}),
+            await endpoint.post(endpoint.webhook(INVOICE, key=b"another secret altogether")),
+            await endpoint.post(endpoint.webhook(INVOICE, key=NEXT_KEY.secret)),
+            await endpoint.post(
+                endpoint.webhook(spaced) | {"content": json.dumps(json.loads(spaced))}
+            ),
         ]
         assert [response.status_code for response in rejected] == [401, 401, 401]
-        assert (await at.post(unsigned)).status_code == 400, "a header that the scheme needs"
+        assert (await endpoint.post(unsigned)).status_code == 400, "a header that the scheme needs"
         assert rejected[0].headers["content-type"] == "application/problem+json"
-        assert at.counts() == {}
+        assert endpoint.counts() == {}
 
 
 async def test_a_webhook_with_an_old_timestamp_gets_401_and_is_accepted_once_signed_again(
     app_db: AppDb,
 ):
-    async with door(app_db) as at:
-        old = await at.post(at.webhook(INVOICE, at_s=at.now_s() - 360))
+    async with open_endpoint(app_db) as endpoint:
+        old = await endpoint.post(endpoint.webhook(INVOICE, at_s=endpoint.now_s() - 360))
         assert (old.status_code, old.json()["code"]) == (401, "timestamp_out_of_range")
-        assert (await at.post(at.webhook(INVOICE))).headers["landed-disposition"] == "accepted"
-        assert (await at.post(at.webhook(INVOICE))).headers["landed-disposition"] == "duplicate"
+        assert (await endpoint.post(endpoint.webhook(INVOICE))).headers[
+            "landed-disposition"
+        ] == "accepted"
+        assert (await endpoint.post(endpoint.webhook(INVOICE))).headers[
+            "landed-disposition"
+        ] == "duplicate"
 
 
 async def test_a_webhook_with_excessive_size_nesting_or_signature_count_is_rejected_or_quarantined(
     app_db: AppDb,
 ):
-    async with door(app_db, max_body_bytes=1_000_000) as at:
+    async with open_endpoint(app_db, max_body_bytes=1_000_000) as endpoint:
         padding = 1_000_000 - len(json.dumps(INVOICE | {"pad": ""}))
         exact = json.dumps(INVOICE | {"pad": "x" * padding}).encode()
-        assert (await at.post(at.webhook(exact))).status_code == 200
-        above = await at.post(at.webhook(exact + b" ", id="msg_2"))
+        assert (await endpoint.post(endpoint.webhook(exact))).status_code == 200
+        above = await endpoint.post(endpoint.webhook(exact + b" ", id="msg_2"))
         assert (above.status_code, above.json()["code"]) == (413, "too_large")
         deep = {"type": TYPE, "data": [[[1]]]}
-        assert (await at.post(at.webhook(deep, id="msg_3"))).status_code == 200
+        assert (await endpoint.post(endpoint.webhook(deep, id="msg_3"))).status_code == 200
         # Since Python 3.14, only the size of the stack limits the depth that `json` parses.
         deeper = b'{"type":"invoice.finalized","data":%b}' % (b"[" * 400_000 + b"]" * 400_000)
-        assert await outcome(at, at.webhook(deeper, id="msg_4")) == "quarantined"
-        many = at.webhook(INVOICE, id="msg_5")
+        assert await outcome(endpoint, endpoint.webhook(deeper, id="msg_4")) == "quarantined"
+        many = endpoint.webhook(INVOICE, id="msg_5")
         token = many["headers"]["webhook-signature"]
         many["headers"]["webhook-signature"] = "v1,AAAA " * 3000 + token
-        assert (await at.post(many)).status_code == 401, "only the first sixteen are looked at"
+        assert (await endpoint.post(many)).status_code == 401, (
+            "only the first sixteen are looked at"
+        )
         many["headers"]["webhook-signature"] = "v1,AAAA " * 10_000 + token
-        assert (await at.post(many)).status_code == 400
+        assert (await endpoint.post(many)).status_code == 400
 
 
 async def test_an_endless_request_body_gets_413_as_soon_as_it_exceeds_the_size_limit(app_db: AppDb):
@@ -133,7 +141,7 @@ async def test_an_endless_request_body_gets_413_as_soon_as_it_exceeds_the_size_l
             read += 1
             yield b"x" * 1000
 
-    async with door(app_db, max_body_bytes=5000) as at:
+    async with open_endpoint(app_db, max_body_bytes=5000) as endpoint:
         # httpx's ASGI transport reads the whole body first, so the application is called directly.
         chunks = endless()
 
@@ -145,7 +153,7 @@ async def test_an_endless_request_body_gets_413_as_soon_as_it_exceeds_the_size_l
         async def send(message):
             sent.append(message)
 
-        app = at.client._transport.app
+        app = endpoint.client._transport.app
         scope = {"type": "http", "method": "POST", "path": "/shop", "headers": []}
         await app(scope, receive, send)
         assert sent[0]["status"] == 413
@@ -155,10 +163,10 @@ async def test_an_endless_request_body_gets_413_as_soon_as_it_exceeds_the_size_l
 async def test_a_redelivery_with_a_different_payload_is_stored_once_as_a_conflict_and_not_handled(
     app_db: AppDb,
 ):
-    async with door(app_db) as at:
-        first = await at.post(at.webhook(INVOICE))
+    async with open_endpoint(app_db) as endpoint:
+        first = await endpoint.post(endpoint.webhook(INVOICE))
         other = INVOICE | {"data": {"id": "481", "cents": 9900}}
-        responses = [await at.post(at.webhook(other)) for _ in range(10)]
+        responses = [await endpoint.post(endpoint.webhook(other)) for _ in range(10)]
         assert {response.status_code for response in responses} == {200}
         assert {response.headers["landed-disposition"] for response in responses} == {"conflict"}
         assert {response.headers["landed-receipt"] for response in responses} == {
@@ -167,7 +175,7 @@ async def test_a_redelivery_with_a_different_payload_is_stored_once_as_a_conflic
         kept = one(app_db, receipt_conflicts)
         assert json.loads(kept.body) == other
         assert json.loads(one(app_db, receipts).body) == INVOICE
-        assert at.counts()["incidents"] == 1
+        assert endpoint.counts()["incidents"] == 1
         with app_db.engine.connect() as conn:
             kinds = sorted(conn.execute(select(all_tasks.c.kind)).scalars())
         assert kinds == ["alert", "handler"], "nothing is handled from the second payload"
@@ -177,43 +185,45 @@ async def test_a_redelivery_that_differs_only_in_a_volatile_field_is_a_duplicate
     class Counting(StandardWebhooks):
         volatile_paths = (("delivery", "attempt"),)
 
-    async with door(app_db, Counting(whsec())) as at:
+    async with open_endpoint(app_db, Counting(whsec())) as endpoint:
         for attempt in (1, 2):
-            response = await at.post(at.webhook(INVOICE | {"delivery": {"attempt": attempt}}))
+            response = await endpoint.post(
+                endpoint.webhook(INVOICE | {"delivery": {"attempt": attempt}})
+            )
         assert response.headers["landed-disposition"] == "duplicate"
     # The declaration of the first receipt decides, not the one of today.
-    async with door(app_db) as at:
-        response = await at.post(at.webhook(INVOICE | {"delivery": {"attempt": 3}}))
+    async with open_endpoint(app_db) as endpoint:
+        response = await endpoint.post(endpoint.webhook(INVOICE | {"delivery": {"attempt": 3}}))
         assert response.headers["landed-disposition"] == "duplicate"
     Counting.volatile_paths = (("sent_at",),)
-    async with door(app_db, Counting(whsec())) as at:
-        response = await at.post(at.webhook(INVOICE | {"delivery": {"attempt": 4}}))
+    async with open_endpoint(app_db, Counting(whsec())) as endpoint:
+        response = await endpoint.post(endpoint.webhook(INVOICE | {"delivery": {"attempt": 4}}))
         assert response.headers["landed-disposition"] == "duplicate"
 
 
 async def test_a_webhook_source_cannot_deliver_under_another_sources_name(app_db: AppDb):
     landed = application(app_db, cloudevents())
     landed.webhooks(cloudevents(NEXT_KEY.secret, name="rival")).on(TYPE)(ignore)
-    async with door(app_db, landed=landed) as at:
-        claimed = at.cloudevent()
-        claimed["headers"] |= at.webhook(
+    async with open_endpoint(app_db, landed=landed) as endpoint:
+        claimed = endpoint.cloudevent()
+        claimed["headers"] |= endpoint.webhook(
             claimed["content"], id="delivery of e1", key=NEXT_KEY.secret
         )["headers"]
-        assert (await at.post(claimed, "rival")).headers["landed-disposition"] == "accepted"
-        own = await at.post(at.cloudevent())
+        assert (await endpoint.post(claimed, "rival")).headers["landed-disposition"] == "accepted"
+        own = await endpoint.post(endpoint.cloudevent())
         assert own.headers["landed-disposition"] == "accepted", "no repeat of the rival's"
-        elsewhere = await at.post(at.cloudevent("e2"), "rival")
+        elsewhere = await endpoint.post(endpoint.cloudevent("e2"), "rival")
         assert (elsewhere.status_code, elsewhere.json()["code"]) == (401, "unauthenticated")
-        assert at.counts()["receipts"] == 2
+        assert endpoint.counts()["receipts"] == 2
 
 
 async def test_a_webhook_is_verified_only_by_the_source_named_in_its_url(app_db: AppDb):
     seen = []
     landed = application(app_db)
     landed.webhooks(Webhook("other", verify=lambda _, body: seen.append(body), read=pytest.fail))
-    async with door(app_db, landed=landed) as at:
-        assert (await at.post(at.webhook(b"1", key=NEXT_KEY.secret))).status_code == 401
-        assert (await at.post(at.webhook(b"2"), "other")).status_code == 401
+    async with open_endpoint(app_db, landed=landed) as endpoint:
+        assert (await endpoint.post(endpoint.webhook(b"1", key=NEXT_KEY.secret))).status_code == 401
+        assert (await endpoint.post(endpoint.webhook(b"2"), "other")).status_code == 401
     assert seen == [b"2"]
 
 
@@ -221,22 +231,24 @@ async def test_cloudevents_with_similar_but_unequal_sources_and_ids_are_not_dupl
     app_db: AppDb,
 ):
     pairs = [("a", "bc"), ("ab", "c"), ("a", "BC"), ("a", "b\u00e9"), ("a", "be\u0301")]
-    async with door(app_db, cloudevents()) as at:
+    async with open_endpoint(app_db, cloudevents()) as endpoint:
         for source, id in pairs:
             event = {"specversion": "1.0", "type": TYPE, "source": source, "id": id, "data": {}}
-            made = at.webhook(event, content_type="application/cloudevents+json")
-            assert (await at.post(made)).headers["landed-disposition"] == "accepted"
+            made = endpoint.webhook(event, content_type="application/cloudevents+json")
+            assert (await endpoint.post(made)).headers["landed-disposition"] == "accepted"
         event["id"] += " "
-        made = at.webhook(event, content_type="application/cloudevents+json")
-        assert (await at.post(made)).headers["landed-disposition"] == "accepted"
-        assert at.counts()["receipts"] == len(pairs) + 1
+        made = endpoint.webhook(event, content_type="application/cloudevents+json")
+        assert (await endpoint.post(made)).headers["landed-disposition"] == "accepted"
+        assert endpoint.counts()["receipts"] == len(pairs) + 1
 
 
 async def test_a_cloudevent_resent_in_another_content_mode_is_a_duplicate_and_not_a_conflict(
     app_db: AppDb,
 ):
-    async with door(app_db, cloudevents()) as at:
-        first = await at.post(at.cloudevent(data=b'{ "cents": 1.2e3, "currency": "EUR" }'))
+    async with open_endpoint(app_db, cloudevents()) as endpoint:
+        first = await endpoint.post(
+            endpoint.cloudevent(data=b'{ "cents": 1.2e3, "currency": "EUR" }')
+        )
         event = {
             "specversion": "1.0",
             "type": TYPE,
@@ -245,17 +257,19 @@ async def test_a_cloudevent_resent_in_another_content_mode_is_a_duplicate_and_no
             "datacontenttype": "application/json",
             "data": {"currency": "EUR", "cents": 1200},
         }
-        again = await at.post(at.webhook(event, content_type="application/cloudevents+json"))
+        again = await endpoint.post(
+            endpoint.webhook(event, content_type="application/cloudevents+json")
+        )
         assert again.headers["landed-disposition"] == "duplicate"
         assert again.headers["landed-receipt"] == first.headers["landed-receipt"]
         batch = [event, event | {"id": "e2"}, event | {"id": "e3", "type": "unheard of"}]
-        made = at.webhook(
+        made = endpoint.webhook(
             json.dumps(batch).encode(), content_type="application/cloudevents-batch+json"
         )
-        response = await at.post(made)
+        response = await endpoint.post(made)
         assert response.status_code == 200
         assert dispositions(app_db) == {"e1": "accepted", "e2": "accepted", "e3": "quarantined"}
-        assert "receipt_conflicts" not in at.counts()
+        assert "receipt_conflicts" not in endpoint.counts()
 
 
 async def test_the_well_known_endpoint_describes_only_the_requested_webhook_source(
@@ -264,16 +278,16 @@ async def test_the_well_known_endpoint_describes_only_the_requested_webhook_sour
     landed = application(app_db)
     bank = landed.webhooks(cloudevents(name="bank"), max_event_age=timedelta(days=60))
     bank.on(TYPE)(ignore)
-    async with door(app_db, landed=landed) as at:
+    async with open_endpoint(app_db, landed=landed) as endpoint:
         for name in ("shop", "bank"):
-            response = await at.client.get(f"/.well-known/landed?source={name}")
+            response = await endpoint.client.get(f"/.well-known/landed?source={name}")
             assert response.json()["source"] == name
             assert ("shop" in response.text, "bank" in response.text) == (
                 name == "shop",
                 name == "bank",
             )
         for unknown in ("", "?source=nobody", "?source=%ff"):
-            response = await at.client.get(f"/.well-known/landed{unknown}")
+            response = await endpoint.client.get(f"/.well-known/landed{unknown}")
             assert response.status_code == 404
             assert "shop" not in response.text
 
@@ -287,12 +301,12 @@ async def test_signature_is_verified_over_the_raw_body(app_db: AppDb, signed_tim
     second = "adab36981d1a0c2935319ac3e3b41c1700afe3c145fe5659586c8fbd80ca23ce"
     secrets = [f"landed-test-secret-{n}" for n in (1, 2)]
     for known in (secrets[:1], secrets):
-        async with door(app_db, Stripe(known)) as at:
+        async with open_endpoint(app_db, Stripe(known)) as endpoint:
 
             async def status(content, *values):
                 header = ",".join(["t=1767225600", *(f"v1={value}" for value in values)])
                 headers = {"stripe-signature": header, "content-type": "application/json"}
-                return (await at.post({"content": content, "headers": headers})).status_code
+                return (await endpoint.post({"content": content, "headers": headers})).status_code
 
             assert await status(body, first) == 200
             assert await status(body, second, first) == 200
@@ -301,37 +315,37 @@ async def test_signature_is_verified_over_the_raw_body(app_db: AppDb, signed_tim
             assert await status(json.dumps(json.loads(body)).encode(), first) == 401
             assert await status(canonical_json(json.loads(body)), first) == 401
             assert await status(body, second) == (200 if len(known) == 2 else 401)
-            assert at.counts()["receipts"] == 1
+            assert endpoint.counts()["receipts"] == 1
 
 
 async def test_unusual_cloudevents_are_accepted_or_quarantined_without_a_server_error(
     app_db: AppDb,
 ):
-    async with door(app_db, cloudevents()) as at:
+    async with open_endpoint(app_db, cloudevents()) as endpoint:
 
         async def stored_as(made, **headers):
             made["headers"] = {
                 name: value for name, value in (made["headers"] | headers).items() if value
             }
-            return await outcome(at, made)
+            return await outcome(endpoint, made)
 
         structured = {"content-type": "application/cloudevents+json"}
-        capital = at.cloudevent("a")
+        capital = endpoint.cloudevent("a")
         capital["headers"] = {name.title(): value for name, value in capital["headers"].items()}
-        assert await outcome(at, capital) == "accepted"
-        assert await stored_as(at.cloudevent("b", data=b"")) == "accepted"
-        assert await stored_as(at.webhook(b"123")) == "quarantined"
+        assert await outcome(endpoint, capital) == "accepted"
+        assert await stored_as(endpoint.cloudevent("b", data=b"")) == "accepted"
+        assert await stored_as(endpoint.webhook(b"123")) == "quarantined"
         for body in (b"null", b'"x"', b""):
-            assert await stored_as(at.webhook(body), **structured) == "quarantined"
+            assert await stored_as(endpoint.webhook(body), **structured) == "quarantined"
         text = {"content-type": "text/plain"}
-        assert await stored_as(at.cloudevent("e", data=b"hello"), **text) == "accepted"
-        assert await stored_as(at.cloudevent("")) == "quarantined"
+        assert await stored_as(endpoint.cloudevent("e", data=b"hello"), **text) == "accepted"
+        assert await stored_as(endpoint.cloudevent("")) == "quarantined"
         event = {"specversion": "1.0", "type": TYPE, "source": "/s", "id": "g"}
-        dashed = at.webhook(event | {"example-extension": "1"})
+        dashed = endpoint.webhook(event | {"example-extension": "1"})
         assert await stored_as(dashed, **structured) == "quarantined"
         charset = {"content-type": "application/cloudevents+json; charset=utf-8"}
-        assert await stored_as(at.webhook(event | {"id": "h"}), **charset) == "accepted"
-        future = at.cloudevent("i", data=b"{}")
+        assert await stored_as(endpoint.webhook(event | {"id": "h"}), **charset) == "accepted"
+        future = endpoint.cloudevent("i", data=b"{}")
         assert await stored_as(future, **{"ce-specversion": "9.9"}) == "quarantined"
         assert list(dispositions(app_db).values()).count("accepted") == 4
 
@@ -340,11 +354,11 @@ async def test_large_numeric_event_ids_keep_every_digit_and_a_repeated_id_field_
     app_db: AppDb,
 ):
     provider = Stripe(whsec())
-    async with door(app_db, provider) as at:
+    async with open_endpoint(app_db, provider) as endpoint:
 
         async def deliver(ids: bytes):
             body = b'{"type":"invoice.finalized",%b}' % ids
-            return await outcome(at, {"content": body, "headers": provider.signature(body)})
+            return await outcome(endpoint, {"content": body, "headers": provider.signature(body)})
 
         assert await deliver(b'"id":12345678901234567890') == "accepted"
         assert await deliver(b'"id":12345678901234567891') == "accepted"
@@ -355,33 +369,33 @@ async def test_large_numeric_event_ids_keep_every_digit_and_a_repeated_id_field_
 async def test_an_unknown_webhook_endpoint_gets_403_and_exceeding_the_rate_limit_gets_429(
     app_db: AppDb,
 ):
-    async with door(app_db, rate_limit=2.0) as at:
+    async with open_endpoint(app_db, rate_limit=2.0) as endpoint:
         rejected = [
-            await at.post(at.webhook(INVOICE), "nobody"),
-            *[await at.post(at.webhook(INVOICE, id=f"m{n}")) for n in range(8)],
+            await endpoint.post(endpoint.webhook(INVOICE), "nobody"),
+            *[await endpoint.post(endpoint.webhook(INVOICE, id=f"m{n}")) for n in range(8)],
         ]
         statuses = [response.status_code for response in rejected]
         assert statuses[:2] == [403, 200]
         assert 429 in statuses
         assert set(statuses) <= STATUSES | {200}
         assert rejected[statuses.index(429)].headers["retry-after"] == "1"
-        assert (await at.client.get("/shop")).status_code == 405
-        assert (await at.client.get("/")).status_code == 404
-        assert (await at.client.get("/readyz")).json() == {"status": "ok"}
+        assert (await endpoint.client.get("/shop")).status_code == 405
+        assert (await endpoint.client.get("/")).status_code == 404
+        assert (await endpoint.client.get("/readyz")).json() == {"status": "ok"}
 
 
 async def test_a_receipt_does_not_store_the_signature_authorization_or_cookie_headers(
     app_db: AppDb,
 ):
-    async with door(app_db) as at:
-        made = at.webhook(INVOICE, authorization="Bearer planted", cookie="planted")
-        assert (await at.post(made)).status_code == 200
+    async with open_endpoint(app_db) as endpoint:
+        made = endpoint.webhook(INVOICE, authorization="Bearer planted", cookie="planted")
+        assert (await endpoint.post(made)).status_code == 200
         kept = json.loads(one(app_db, receipts).headers)
         assert set(kept) == {"content-type", "webhook-id", "webhook-timestamp", "user-agent"}
 
 
 async def test_a_webhook_whose_body_never_arrives_times_out_with_400(app_db: AppDb):
-    async with door(app_db, limits=ReceiverLimits(body_s=0.01)) as at:
+    async with open_endpoint(app_db, limits=ReceiverLimits(body_s=0.01)) as endpoint:
         sent = []
 
         async def send(message):
@@ -391,5 +405,5 @@ async def test_a_webhook_whose_body_never_arrives_times_out_with_400(app_db: App
             await asyncio.Event().wait()
 
         scope = {"type": "http", "method": "POST", "path": "/shop", "headers": []}
-        await at.client._transport.app(scope, receive, send)
+        await endpoint.client._transport.app(scope, receive, send)
         assert sent[0]["status"] == 400

@@ -11,7 +11,7 @@ from sqlalchemy import event, text
 
 from landed.inbox.receiver import GroupLimits, ReceiverLimits
 from tests.support.databases import AppDb
-from tests.support.deliveries import TYPE, Door, door
+from tests.support.deliveries import TYPE, Endpoint, open_endpoint
 
 INVOICE = {"type": TYPE, "data": {"id": "481", "cents": 1200}}
 
@@ -37,16 +37,16 @@ class Gate:
         self._opened.set()
 
 
-async def ready(at: Door) -> None:
+async def ready(endpoint: Endpoint) -> None:
     """What is done once per process is done."""
-    at.intake.verifier()
-    at.intake._start_maintenance = lambda: None  # type: ignore[method-assign]
+    endpoint.receiver.verifier()
+    endpoint.receiver._start_maintenance = lambda: None  # type: ignore[method-assign]
 
 
 @contextmanager
-def lost_commit(at: Door, *, takes_place: bool):
+def lost_commit(endpoint: Endpoint, *, takes_place: bool):
     """The connection dies during COMMIT, before it took place or after."""
-    dialect = at.runtime.engine.dialect
+    dialect = endpoint.runtime.engine.dialect
     commit = dialect.do_commit
 
     def cut(connection) -> None:
@@ -63,13 +63,13 @@ def lost_commit(at: Door, *, takes_place: bool):
 
 
 async def test_the_receiver_responds_only_after_the_receipt_commits(app_db: AppDb):
-    async with door(app_db) as at:
-        await ready(at)
-        gate = Gate(at.runtime.engine)
-        posting = asyncio.create_task(at.post(at.webhook(INVOICE)))
+    async with open_endpoint(app_db) as endpoint:
+        await ready(endpoint)
+        gate = Gate(endpoint.runtime.engine)
+        posting = asyncio.create_task(endpoint.post(endpoint.webhook(INVOICE)))
         await gate.reached()
         # The loop continues meanwhile: another request gets its response.
-        assert (await at.post(at.webhook(INVOICE, key=b"another's"))).status_code == 401
+        assert (await endpoint.post(endpoint.webhook(INVOICE, key=b"another's"))).status_code == 401
         assert not posting.done()
         gate.open()
         assert (await posting).status_code == 200
@@ -89,41 +89,44 @@ async def test_an_unstorable_event_does_not_fail_the_other_deliveries_in_its_gro
                 "CREATE TRIGGER late BEFORE INSERT ON landed_receipts WHEN NEW.event_id = 'm7' "
                 "BEGIN SELECT RAISE(ABORT, 'a limit found late'); END"
             )
-    async with door(app_db) as at:
-        await ready(at)
-        gate = Gate(at.runtime.engine)
-        first = asyncio.create_task(at.post(at.webhook(INVOICE, id="first")))
+    async with open_endpoint(app_db) as endpoint:
+        await ready(endpoint)
+        gate = Gate(endpoint.runtime.engine)
+        first = asyncio.create_task(endpoint.post(endpoint.webhook(INVOICE, id="first")))
         await gate.reached()
-        posting = [asyncio.create_task(at.post(at.webhook(INVOICE, id=f"m{n}"))) for n in range(20)]
-        while len(at.intake._groups._waiting) < 20:
+        posting = [
+            asyncio.create_task(endpoint.post(endpoint.webhook(INVOICE, id=f"m{n}")))
+            for n in range(20)
+        ]
+        while len(endpoint.receiver._groups._waiting) < 20:
             await asyncio.sleep(0)
         gate.open()
         responses = [response.status_code for response in await asyncio.gather(*posting)]
         assert responses == [503 if n == 7 else 200 for n in range(20)]
         assert (await first).status_code == 200
-        assert at.counts()["receipts"] == 20
+        assert endpoint.counts()["receipts"] == 20
 
 
 @pytest.mark.parametrize("takes_place", [False, True])
 async def test_the_receiver_returns_503_when_the_outcome_of_its_commit_is_unknown(
     app_db: AppDb, takes_place: bool
 ):
-    async with door(app_db) as at:
-        await ready(at)
-        with lost_commit(at, takes_place=takes_place):
-            response = await at.post(at.webhook(INVOICE))
+    async with open_endpoint(app_db) as endpoint:
+        await ready(endpoint)
+        with lost_commit(endpoint, takes_place=takes_place):
+            response = await endpoint.post(endpoint.webhook(INVOICE))
         assert response.status_code == 503
         assert response.headers["retry-after"] == "1"
-        again = await at.post(at.webhook(INVOICE))
+        again = await endpoint.post(endpoint.webhook(INVOICE))
         expected = "duplicate" if takes_place else "accepted"
         assert (again.status_code, again.headers["landed-disposition"]) == (200, expected)
-        assert at.counts()["receipts"] == 1
+        assert endpoint.counts()["receipts"] == 1
 
 
 async def test_receiver_returns_503_without_its_database(app_db: AppDb):
-    async with door(app_db) as at:
-        await ready(at)
-        engine = at.runtime.engine
+    async with open_endpoint(app_db) as endpoint:
+        await ready(endpoint)
+        engine = endpoint.runtime.engine
         is_down = True
 
         @event.listens_for(engine, "connect")
@@ -132,27 +135,31 @@ async def test_receiver_returns_503_without_its_database(app_db: AppDb):
                 raise engine.dialect.dbapi.OperationalError("connection refused")
 
         engine.dispose()
-        down = await at.post(at.webhook(INVOICE))
+        down = await endpoint.post(endpoint.webhook(INVOICE))
         assert (down.status_code, down.headers["retry-after"]) == (503, "1")
-        assert (await at.client.get("/readyz")).status_code == 503
-        assert (await at.client.get("/healthz")).status_code == 200
-        unsigned = at.webhook(INVOICE, key=b"the secret of another")
-        assert (await at.post(unsigned)).status_code == 401
+        assert (await endpoint.client.get("/readyz")).status_code == 503
+        assert (await endpoint.client.get("/healthz")).status_code == 200
+        unsigned = endpoint.webhook(INVOICE, key=b"the secret of another")
+        assert (await endpoint.post(unsigned)).status_code == 401
         is_down = False
-        assert (await at.post(at.webhook(INVOICE))).headers["landed-disposition"] == "accepted"
+        assert (await endpoint.post(endpoint.webhook(INVOICE))).headers[
+            "landed-disposition"
+        ] == "accepted"
 
 
 async def test_receiver_returns_503_when_its_queue_is_full(app_db: AppDb):
     limits = ReceiverLimits(groups=GroupLimits(waiting=2))
-    async with door(app_db, limits=limits) as at:
-        await ready(at)
-        gate = Gate(at.runtime.engine)
-        posting = [asyncio.create_task(at.post(at.webhook(INVOICE, id="m0")))]
+    async with open_endpoint(app_db, limits=limits) as endpoint:
+        await ready(endpoint)
+        gate = Gate(endpoint.runtime.engine)
+        posting = [asyncio.create_task(endpoint.post(endpoint.webhook(INVOICE, id="m0")))]
         await gate.reached()
         for n in (1, 2):
-            posting.append(asyncio.create_task(at.post(at.webhook(INVOICE, id=f"m{n}"))))
-            while len(at.intake._groups._waiting) < n:
+            posting.append(
+                asyncio.create_task(endpoint.post(endpoint.webhook(INVOICE, id=f"m{n}")))
+            )
+            while len(endpoint.receiver._groups._waiting) < n:
                 await asyncio.sleep(0)
-        assert (await at.post(at.webhook(INVOICE, id="m3"))).status_code == 503
+        assert (await endpoint.post(endpoint.webhook(INVOICE, id="m3"))).status_code == 503
         gate.open()
         assert {response.status_code for response in await asyncio.gather(*posting)} == {200}

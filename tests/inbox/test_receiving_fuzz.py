@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 
 from landed.inbox.asgi import STATUSES
 from tests.support.databases import AppDb
-from tests.support.deliveries import TYPE, cloudevents, door
+from tests.support.deliveries import TYPE, cloudevents, open_endpoint
 from tests.support.internals import receipts
 
 pytestmark = pytest.mark.slow
@@ -104,7 +104,7 @@ def test_a_fuzzed_webhook_request_never_gets_a_server_error_and_is_not_stored_if
     """Unsigned noise creates no receipt. Signed noise creates one or is rejected, and never causes a 500."""
 
     async def run(drawn: Any) -> None:
-        async with door(app_db, provider) as at:
+        async with open_endpoint(app_db, provider) as endpoint:
 
             async def send_request(raw, content) -> int:
                 scope = {
@@ -121,7 +121,7 @@ def test_a_fuzzed_webhook_request_never_gets_a_server_error_and_is_not_stored_if
                 async def send(message: Any) -> None:
                     sent.append(message)
 
-                await at.client._transport.app(scope, receive, send)  # type: ignore[attr-defined]
+                await endpoint.client._transport.app(scope, receive, send)  # type: ignore[attr-defined]
                 return int(sent[0]["status"])
 
             for raw, content in drawn:
@@ -129,7 +129,7 @@ def test_a_fuzzed_webhook_request_never_gets_a_server_error_and_is_not_stored_if
                 status = await send_request(raw, content)
                 assert status in STATUSES - {503}
                 assert app_db.count(receipts) == before
-                signed = at.webhook(content)["headers"]
+                signed = endpoint.webhook(content)["headers"]
                 kept = [(n, v) for n, v in raw if n.lower() not in signed or n == "content-type"]
                 own = [(n, v) for n, v in signed.items() if n != "content-type"]
                 status = await send_request([*kept, *own], content)

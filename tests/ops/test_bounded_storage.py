@@ -267,7 +267,7 @@ def count(conn, table) -> int:
 
 
 def request(db, key, **options):
-    return records.request(db, work_records.intent(key, **options))
+    return records.request(db, work_records.effect_request(key, **options))
 
 
 def test_an_effect_version_deleted_by_retention_still_supersedes_older_ones_and_cannot_be_reused(
@@ -280,7 +280,9 @@ def test_an_effect_version_deleted_by_retention_still_supersedes_older_ones_and_
         return request(app_db.on(conn), key, order=order).effect_id
 
     app_db.transact(
-        lambda conn: work_records.attempted(app_db.on(conn), enqueue(conn, "v5", 5), Success(b"ok"))
+        lambda conn: work_records.run_attempt(
+            app_db.on(conn), enqueue(conn, "v5", 5), Success(b"ok")
+        )
     )
     expire(app_db, days=2)
     with app_db.engine.begin() as conn:
@@ -292,7 +294,7 @@ def test_an_effect_version_deleted_by_retention_still_supersedes_older_ones_and_
             enqueue(conn, "another v5", 5)
         contract = SimpleNamespace(tombstone=True, fence=None)
         for version, is_old in ((4, True), (6, False)):
-            effect = work_records.seen(conn, enqueue(conn, f"v{version}", version))
+            effect = work_records.read_effect(conn, enqueue(conn, f"v{version}", version))
             assert ordering.is_overtaken(conn, effect, contract) is is_old
             assert (ordering.newer_confirmed_us(conn, effect) is not None) is is_old
 
@@ -301,7 +303,7 @@ def test_an_effect_version_deleted_by_retention_still_supersedes_older_ones_and_
 
 
 def store(db, id="e", **options):
-    arrival = work_records.arrival(id, **options)
+    arrival = work_records.new_receipt(id, **options)
     return db.transact(lambda conn: receipts.store_receipts(db.on(conn), [arrival]))[0]
 
 
@@ -334,7 +336,7 @@ def test_a_duplicate_that_races_with_retention_deleting_the_original_is_not_stor
 ):
     """With ``is_broken``, the insert checks only the marker, and relies on the unique index."""
     submit = {
-        "receipts": lambda db: receipts.store_receipts(db, [work_records.arrival("e")]),
+        "receipts": lambda db: receipts.store_receipts(db, [work_records.new_receipt("e")]),
         "effects": lambda db: request(db, "invoice/1"),
         "tasks": lambda db: tasks.add_once(db, JOB),
     }[first]

@@ -21,7 +21,7 @@ from tests.support.internals import ActionRejectedError, all_tasks
 from tests.support.sample_app import SampleApp
 
 DATABASES = ["postgres"]
-NOTHING = work_records.NOTHING
+NOTHING = work_records.NO_GUARANTEES
 
 
 def declared(db: AppDb) -> Landed:
@@ -52,7 +52,7 @@ def create_unknown_outcome(conn: Connection, db: AppDb) -> None:
 
 def parked_row(conn: Connection, db: AppDb) -> None:
     context = db.app_context
-    receipts.store_receipts(context.on(conn), [work_records.arrival("evt_1")])
+    receipts.store_receipts(context.on(conn), [work_records.new_receipt("evt_1")])
     (id,) = conn.execute(all_tasks.select().where(all_tasks.c.kind == "handler")).scalars()
     outbox.park(context.on(conn), id, error="KeyError: 'x'", where="paid, in shop.py line 3")
     review = reviews.NewIncident(
@@ -73,7 +73,7 @@ def test_only_the_first_of_two_concurrent_resolutions_of_an_incident_is_applied(
     (entry,) = app_db.incidents()
     with pytest.raises(ReasonMissingError):
         pressed(app_db, entry, "mark-succeeded", reason="")
-    reported = work_records.together(
+    reported = work_records.run_concurrently(
         lambda: pressed(app_db, entry, "mark-succeeded", actor="ann"),
         lambda: pressed(app_db, entry, "mark-failed", actor="bob"),
     )
@@ -111,7 +111,7 @@ def test_a_retried_incident_stays_listed_as_in_progress_and_reopens_if_the_task_
 def parked_again(conn: Connection, db: AppDb) -> None:
     (id,) = conn.execute(all_tasks.select().where(all_tasks.c.kind == "handler")).scalars()
     outbox.park(db.on(conn), id, error="KeyError: 'x'")
-    (review,) = work_records.open_reviews(conn)
+    (review,) = work_records.open_incidents(conn)
     fields = ("kind", "subject_kind", "subject_id", "severity", "owner", "description")
     reviews.open_incident(db.on(conn), reviews.NewIncident(**{n: review[n] for n in fields}))
 

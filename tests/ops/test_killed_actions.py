@@ -38,7 +38,7 @@ def every(step: int = 1) -> Iterator[int]:
 
 @SQLITE_FIRST
 def test_a_quarantine_release_is_atomic_when_killed_at_any_statement(app_db: AppDb):
-    aside = work_records.arrival(
+    aside = work_records.new_receipt(
         "e", disposition=QuarantinedEvent(QuarantineReason.UNSUPPORTED_TYPE, "v2")
     )
     (kept,) = app_db.call(receipts.store_receipts, [aside])
@@ -69,7 +69,7 @@ def test_a_quarantine_release_is_atomic_when_killed_at_any_statement(app_db: App
 
 @SQLITE_FIRST
 def test_an_operator_action_repeated_after_a_process_kill_takes_effect_once(app_db: AppDb):
-    aside = work_records.arrival(
+    aside = work_records.new_receipt(
         "e", disposition=QuarantinedEvent(QuarantineReason.UNSUPPORTED_TYPE, "v2")
     )
     (kept,) = app_db.call(receipts.store_receipts, [aside])
@@ -99,7 +99,7 @@ def test_retention_leaves_a_row_or_its_marker_when_killed_at_any_statement(app_d
     assert statement > 6, "there were statements to be killed at"
     assert app_db.count(markers) == 6
     assert app_db.find_violations() == []
-    again = app_db.call(receipts.store_receipts, [work_records.arrival("e0")])
+    again = app_db.call(receipts.store_receipts, [work_records.new_receipt("e0")])
     assert type(again[0]) is receipts.DuplicateReceipt
 
 

@@ -45,7 +45,7 @@ from tests.support.internals import quarantine as quarantined
 from tests.support.internals import tasks as task_rows
 
 DATABASES = ["sqlite"]
-NOTHING = work_records.NOTHING
+NOTHING = work_records.NO_GUARANTEES
 Make = Callable[[Connection, AppDb], object]
 
 
@@ -59,11 +59,11 @@ def effect_after(*responses: Any, contract: Any = NOTHING, **delays: Any) -> Mak
         context = db.app_context
         contracts.register(context.on(conn), work_records.API, contract)
         id = effects.request(
-            context.on(conn), work_records.intent("k", contract=contract)
+            context.on(conn), work_records.effect_request("k", contract=contract)
         ).effect_id
         for response in responses:
             reported = state_changes.Delays(**delays)
-            work_records.attempted(context.on(conn), id, response, contract, reported)
+            work_records.run_attempt(context.on(conn), id, response, contract, reported)
         return effect_actions.EffectToChange(id, contract, work_records.DELAYS)
 
     return make
@@ -95,7 +95,7 @@ def mismatched(conn: Connection, db: AppDb) -> None:
 
 def contradicted(make: Make) -> Make:
     def contradict(conn: Connection, db: AppDb) -> None:
-        effect = work_records.seen(conn, make(conn, db).effect_id)  # type: ignore[attr-defined]
+        effect = work_records.read_effect(conn, make(conn, db).effect_id)  # type: ignore[attr-defined]
         state_changes.report_contradiction(
             db.on(conn), effect, "their event reports that it was executed"
         )
@@ -105,7 +105,7 @@ def contradicted(make: Make) -> Make:
 
 def duplicated(conn: Connection, db: AppDb) -> None:
     id = effect_after(Success(b""))(conn, db).effect_id  # type: ignore[attr-defined]
-    state_changes.report_duplicate(db.on(conn), work_records.seen(conn, id), 2)
+    state_changes.report_duplicate(db.on(conn), work_records.read_effect(conn, id), 2)
 
 
 def row_that(kind: str, of: str, state: str) -> Make:
@@ -116,7 +116,7 @@ def row_that(kind: str, of: str, state: str) -> Make:
         if of == "done":
             effect_after(Success(b"", None, "200"), done_handlers=("collect.done",))(conn, db)
         elif of == "handler":
-            receipts.store_receipts(context.on(conn), [work_records.arrival("evt_1")])
+            receipts.store_receipts(context.on(conn), [work_records.new_receipt("evt_1")])
         else:
             message = outbox.NewTask(kind=of, function="bus", key="m", type="paid", body=b"{}")
             outbox.add(context.on(conn), [message])
@@ -140,12 +140,12 @@ def row_that(kind: str, of: str, state: str) -> Make:
 
 def set_aside(conn: Connection, db: AppDb) -> None:
     aside = QuarantinedEvent(QuarantineReason.UNSUPPORTED_TYPE, "new")
-    receipts.store_receipts(db.on(conn), [work_records.arrival("e", disposition=aside)])
+    receipts.store_receipts(db.on(conn), [work_records.new_receipt("e", disposition=aside)])
 
 
 def two_contents(conn: Connection, db: AppDb) -> None:
     for data in (b'{"cents": 1}', b'{"cents": 2}'):
-        receipts.store_receipts(db.on(conn), [work_records.arrival("e", data)])
+        receipts.store_receipts(db.on(conn), [work_records.new_receipt("e", data)])
 
 
 def stopped(conn: Connection, db: AppDb) -> None:
@@ -153,7 +153,7 @@ def stopped(conn: Connection, db: AppDb) -> None:
 
 
 def no_worker(conn: Connection, db: AppDb) -> None:
-    receipts.store_receipts(db.on(conn), [work_records.arrival("e1")])
+    receipts.store_receipts(db.on(conn), [work_records.new_receipt("e1")])
     conn.execute(update(task_rows).values(ready_at=1))
 
 

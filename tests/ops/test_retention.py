@@ -57,10 +57,10 @@ def handled_event(db, id="e", key="invoice/1", **more):
     """An event, handled, whose one effect is confirmed."""
 
     def work(conn):
-        kept = receipts.store_receipts(db.on(conn), [work_records.arrival(id, **more)])[0]
+        kept = receipts.store_receipts(db.on(conn), [work_records.new_receipt(id, **more)])[0]
         cause = Cause(kind="receipt", id=str(kept.receipt_id))
-        requested = effects.request(db.on(conn), work_records.intent(key, cause=cause))
-        work_records.attempted(db.on(conn), requested.effect_id, Success(b"ok", "ref-7", "200"))
+        requested = effects.request(db.on(conn), work_records.effect_request(key, cause=cause))
+        work_records.run_attempt(db.on(conn), requested.effect_id, Success(b"ok", "ref-7", "200"))
         rows = conn.execute(
             select(all_tasks.c.task_id).where(all_tasks.c.cause_id == kept.receipt_id)
         )
@@ -77,7 +77,7 @@ def settle(db):
 
 def test_an_event_expires_behind_more_unfinished_events_than_one_batch(app_db, monkeypatch):
     monkeypatch.setattr(retention, "BATCH", 2)
-    app_db.call(receipts.store_receipts, [work_records.arrival(id) for id in "abc"])
+    app_db.call(receipts.store_receipts, [work_records.new_receipt(id) for id in "abc"])
     handled_event(app_db)
     expire(app_db, days=2)
     assert event_ids(app_db) == ["a", "b", "c"]
@@ -90,7 +90,7 @@ def test_a_late_api_response_that_contradicts_an_erased_effect_result_is_detecte
 
     def late(result):
         def work(conn):
-            effect = work_records.seen(conn, effect_id)
+            effect = work_records.read_effect(conn, effect_id)
             return work_records.end_attempt(
                 app_db.on(conn),
                 effect,
@@ -102,7 +102,7 @@ def test_a_late_api_response_that_contradicts_an_erased_effect_result_is_detecte
 
         app_db.transact(work)
         with app_db.engine.connect() as conn:
-            return work_records.seen(conn, effect_id).is_contradicted
+            return work_records.read_effect(conn, effect_id).is_contradicted
 
     assert not late(b"ok")
     assert late(b"another result")
@@ -114,23 +114,23 @@ def test_retention_keeps_unfinished_events_and_effects_and_those_with_open_incid
     contradicted = handled_event(app_db, "contradicted", "contradicted")
 
     def more(conn):
-        receipts.store_receipts(app_context.on(conn), [work_records.arrival("unhandled")])
+        receipts.store_receipts(app_context.on(conn), [work_records.new_receipt("unhandled")])
         receipts.store_receipts(
             app_context.on(conn),
             [
-                work_records.arrival(
+                work_records.new_receipt(
                     "aside", disposition=QuarantinedEvent(QuarantineReason.SCHEMA_INVALID, "x")
                 )
             ],
         )
         unknown = receipts.store_receipts(
-            app_context.on(conn), [work_records.arrival("doubted", handlers=())]
+            app_context.on(conn), [work_records.new_receipt("doubted", handlers=())]
         )[0]
         cause = Cause(kind="receipt", id=str(unknown.receipt_id))
         requested = effects.request(
-            app_context.on(conn), work_records.intent("doubted", cause=cause)
+            app_context.on(conn), work_records.effect_request("doubted", cause=cause)
         )
-        work_records.attempted(app_context.on(conn), requested.effect_id, Ambiguous("reset"))
+        work_records.run_attempt(app_context.on(conn), requested.effect_id, Ambiguous("reset"))
         for kind, id in (("receipt", reviewed[0]), ("effect", reviewed[1])):
             reviews.open_incident(
                 app_context.on(conn),
@@ -143,7 +143,7 @@ def test_retention_keeps_unfinished_events_and_effects_and_those_with_open_incid
                     description="",
                 ),
             )
-        effect = work_records.seen(conn, contradicted[1])
+        effect = work_records.read_effect(conn, contradicted[1])
         state_changes.report_contradiction(app_context.on(conn), effect, "it acted")
 
     app_db.transact(more)

@@ -37,18 +37,18 @@ class Authority:
     def __init__(self, folder: Path, name: str = "authority") -> None:
         self._folder = folder
         self._key = ec.generate_private_key(ec.SECP256R1())
-        self._name = _named(name)
-        self.ca = self._written(name, self._signed(self._name, self._key, [], is_ca=True), None)
+        self._name = _common_name(name)
+        self.ca = self._write_pem(name, self._sign(self._name, self._key, [], is_ca=True), None)
 
     def issue(self, name: str) -> Path:
         """A certificate for 127.0.0.1 and a name, in one file with its key."""
         key = ec.generate_private_key(ec.SECP256R1())
         names = [x509.DNSName(name), x509.IPAddress(ipaddress.ip_address("127.0.0.1"))]
-        return self._written(name, self._signed(_named(name), key, names, is_ca=False), key)
+        return self._write_pem(name, self._sign(_common_name(name), key, names, is_ca=False), key)
 
-    def _signed(self, subject, key, names, *, is_ca: bool) -> x509.Certificate:
+    def _sign(self, subject, key, names, *, is_ca: bool) -> x509.Certificate:
         now = datetime.fromtimestamp(SystemClock().wall_ms() / 1000, UTC)
-        made = (
+        builder = (
             x509.CertificateBuilder()
             .subject_name(subject)
             .issuer_name(self._name)
@@ -63,14 +63,14 @@ class Authority:
             x509.SubjectKeyIdentifier.from_public_key(key.public_key()),
             x509.AuthorityKeyIdentifier.from_issuer_public_key(self._key.public_key()),
         ):
-            made = made.add_extension(identifier, critical=False)
+            builder = builder.add_extension(identifier, critical=False)
         if is_ca:
-            made = made.add_extension(_SIGNS_CERTIFICATES, critical=True)
+            builder = builder.add_extension(_SIGNS_CERTIFICATES, critical=True)
         if names:
-            made = made.add_extension(x509.SubjectAlternativeName(names), critical=False)
-        return made.sign(self._key, hashes.SHA256())
+            builder = builder.add_extension(x509.SubjectAlternativeName(names), critical=False)
+        return builder.sign(self._key, hashes.SHA256())
 
-    def _written(self, name: str, certificate: x509.Certificate, key) -> Path:
+    def _write_pem(self, name: str, certificate: x509.Certificate, key) -> Path:
         path = self._folder / f"{name}.pem"
         text = certificate.public_bytes(Encoding.PEM)
         if key is not None:
@@ -79,5 +79,5 @@ class Authority:
         return path
 
 
-def _named(name: str) -> x509.Name:
+def _common_name(name: str) -> x509.Name:
     return x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, name)])

@@ -61,12 +61,12 @@ def sign(
 
 
 @dataclass
-class Door:
+class Endpoint:
     """A started application, its receiver, and a client in front of it."""
 
     db: AppDb
     runtime: Any
-    intake: Receiver
+    receiver: Receiver
     client: httpx.AsyncClient
 
     def now_s(self) -> int:
@@ -97,18 +97,18 @@ class Door:
         self, id: str = "e1", data: bytes = b'{"cents":1200}', type: str = TYPE, **attributes: str
     ) -> dict[str, Any]:
         """The same with a CloudEvent in binary mode."""
-        made = self.webhook(data, id=f"delivery of {id}")
-        made["headers"] |= {
+        request = self.webhook(data, id=f"delivery of {id}")
+        request["headers"] |= {
             "ce-specversion": "1.0",
             "ce-id": id,
             "ce-source": "/shop",
             "ce-type": type,
             **{f"ce-{name}": value for name, value in attributes.items()},
         }
-        return made
+        return request
 
-    async def post(self, made: Mapping[str, Any], endpoint: str = "shop") -> httpx.Response:
-        return await self.client.post(f"/{endpoint}", **made)
+    async def post(self, request: Mapping[str, Any], endpoint: str = "shop") -> httpx.Response:
+        return await self.client.post(f"/{endpoint}", **request)
 
     def counts(self) -> dict[str, int]:
         """Rows by table, without those that are empty or describe the installation."""
@@ -147,7 +147,7 @@ def application(
 
 
 @asynccontextmanager
-async def door(
+async def open_endpoint(
     db: AppDb,
     provider: Any = None,
     *,
@@ -155,18 +155,18 @@ async def door(
     on_event: EventCallback = ignore_event,
     limits: ReceiverLimits | None = None,
     **options: Any,
-) -> AsyncIterator[Door]:
+) -> AsyncIterator[Endpoint]:
     """Start ``landed``, or else ``application(db, provider, **options)``, and connect a client."""
     landed = landed or application(db, provider, **options)
     prepare(landed)
     runtime = landed.runtime
-    intake = Receiver(runtime.database, runtime.registry, on_event=on_event, limits=limits)
-    transport = httpx.ASGITransport(app=WebhookApp(intake))
+    receiver = Receiver(runtime.database, runtime.registry, on_event=on_event, limits=limits)
+    transport = httpx.ASGITransport(app=WebhookApp(receiver))
     try:
         async with httpx.AsyncClient(transport=transport, base_url="http://landed") as client:
-            yield Door(db, runtime, intake, client)
+            yield Endpoint(db, runtime, receiver, client)
     finally:
-        await intake.close()
+        await receiver.close()
         await landed.close()
 
 

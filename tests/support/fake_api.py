@@ -21,7 +21,7 @@ from landed._internal.fences import parse_expires, parse_fence
 
 
 @dataclass
-class FakeApis:
+class FakeApi:
     """What the API did, as it records it. ``faults`` hold a word each: see ``_Handler``."""
 
     has_keys: bool = True
@@ -44,8 +44,6 @@ class FakeApis:
     """The newest accepted body for each ``id``."""
     gate: threading.Event = field(default_factory=threading.Event)
     """Requests with the fault ``wait`` hang until it is set."""
-    hides: bool = False
-    """PlainRead-ups find nothing, whatever is there."""
     lock: threading.Lock = field(default_factory=threading.Lock)
     port: int = 0
 
@@ -62,7 +60,7 @@ class FakeApis:
         with self.lock:
             return self.faults.popleft() if self.faults else (self.fault or "")
 
-    def act(self, key: str, fence: str, expires: str, body: bytes) -> tuple[int, bytes]:
+    def execute(self, key: str, fence: str, expires: str, body: bytes) -> tuple[int, bytes]:
         """Expiry, tombstone, key record, fence, in this order."""
         with self.lock:
             if self.now_us is not None and expires and self.now_us() > parse_expires(expires):
@@ -72,13 +70,14 @@ class FakeApis:
             if self.has_keys and key in self.responses:
                 return 200, self.responses[key]
             if self.has_fence and fence:
-                place = parse_fence(fence)
-                taken = self.fences.get((place.domain, place.key))
-                if taken is not None and (
-                    place.version < taken[0] or (place.version == taken[0] and key != taken[1])
+                position = parse_fence(fence)
+                newest = self.fences.get((position.domain, position.key))
+                if newest is not None and (
+                    position.version < newest[0]
+                    or (position.version == newest[0] and key != newest[1])
                 ):
                     return 412, b"stale"
-                self.fences[place.domain, place.key] = (place.version, key)
+                self.fences[position.domain, position.key] = (position.version, key)
             self.executions[key] += 1
             document = json.loads(body)
             self.values[str(document.get("id"))] = document
@@ -87,7 +86,7 @@ class FakeApis:
 
 
 class _Handler(BaseHTTPRequestHandler):
-    far: FakeApis
+    api: FakeApi
     protocol_version = "HTTP/1.1"
 
     def do_POST(self) -> None:
@@ -99,16 +98,16 @@ class _Handler(BaseHTTPRequestHandler):
         if self.path.startswith("/seals/"):
             self._write_tombstone(self.path.removeprefix("/seals/"))
             return
-        far = self.far
+        api = self.api
         # Without Landed's key it still stores our reference, and supports a lookup by it.
         header = (
             None if self.path.endswith("?by=reference") else self.headers.get("idempotency-key")
         )
         key = header or str(json.loads(body).get("key"))
         fence = self.headers.get("landed-fence", "")
-        with far.lock:
-            far.requests.append((key, fence, body))
-        fault, _, argument = far.take_fault().partition(":")
+        with api.lock:
+            api.requests.append((key, fence, body))
+        fault, _, argument = api.take_fault().partition(":")
         if fault == "drop":  # read, and reset before it is executed
             self._reset()
             return
@@ -117,8 +116,8 @@ class _Handler(BaseHTTPRequestHandler):
             self._send_response(int(argument), b"{}", **more.get(argument, {}))
             return
         if fault == "wait":
-            far.gate.wait(30)
-        status, response = far.act(key, fence, self.headers.get("landed-expires", ""), body)
+            api.gate.wait(30)
+        status, response = api.execute(key, fence, self.headers.get("landed-expires", ""), body)
         if fault == "lose":  # executed, and the response is lost
             self._reset()
         elif fault == "half":  # half a status line
@@ -130,20 +129,20 @@ class _Handler(BaseHTTPRequestHandler):
             self._send_response(status, response)
 
     def do_GET(self) -> None:
-        far, key = self.far, self.path.removeprefix("/effects/")
-        with far.lock:
-            far.lookups.append(key)
-            found = None if far.hides else far.responses.get(key)
+        api, key = self.api, self.path.removeprefix("/effects/")
+        with api.lock:
+            api.lookups.append(key)
+            found = api.responses.get(key)
         if found is None:
             self._send_response(404, b"")
         else:
             self._send_response(200, found)
 
     def _write_tombstone(self, key: str) -> None:
-        with self.far.lock:
-            found = self.far.responses.get(key)
+        with self.api.lock:
+            found = self.api.responses.get(key)
             if found is None:
-                self.far.tombstoned.add(key)
+                self.api.tombstoned.add(key)
         self._send_response(200 if found is None else 409, found or b"")
 
     def _send_response(self, status: int, body: bytes, **headers: str) -> None:
@@ -172,18 +171,18 @@ class _Server(ThreadingHTTPServer):
 
 
 @contextmanager
-def fake_apis(**settings: Any) -> Iterator[FakeApis]:
+def serve_fake_api(**settings: Any) -> Iterator[FakeApi]:
     """An API for one test."""
-    far = FakeApis(**settings)
-    handler = type("Handler", (_Handler,), {"far": far})
+    api = FakeApi(**settings)
+    handler = type("Handler", (_Handler,), {"api": api})
     server = _Server(("127.0.0.1", 0), handler)
-    far.port = server.server_address[1]
+    api.port = server.server_address[1]
     thread = threading.Thread(target=server.serve_forever, kwargs={"poll_interval": 0.02})
     thread.start()
     try:
-        yield far
+        yield api
     finally:
-        far.gate.set()
+        api.gate.set()
         server.shutdown()
         thread.join(30)
         server.server_close()

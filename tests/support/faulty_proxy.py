@@ -22,7 +22,7 @@ class Link:
     """One proxied connection."""
 
     is_silent: bool = False
-    is_mute: bool = False
+    drops_responses: bool = False
     """The server still receives, but its responses are dropped."""
     written: set[str] = field(default_factory=set)
     """The tables that the open transaction has written, as far as statements were sent as text."""
@@ -77,9 +77,9 @@ class FaultyProxy(ExitStack):
             while data := source.recv(65536):
                 if is_up and not link.is_silent:
                     self._inspect(link, data)
-                if not (link.is_silent or (link.is_mute and not is_up)):
+                if not (link.is_silent or (link.drops_responses and not is_up)):
                     sink.sendall(data)
-        if not (link.is_silent or link.is_mute):
+        if not (link.is_silent or link.drops_responses):
             _close(sink)
             _close(source)
 

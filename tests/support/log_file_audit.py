@@ -19,7 +19,7 @@ DELETED, WRITTEN, TRIMMED = 0, 1, 3
 LIVE = 1
 
 
-class Found(NamedTuple):
+class StoredEvent(NamedTuple):
     """One event, where it stands."""
 
     position: int
@@ -34,7 +34,7 @@ class Found(NamedTuple):
 class Audit(NamedTuple):
     """Everything in the file."""
 
-    events: list[Found]
+    events: list[StoredEvent]
     """In the order of positions."""
     heads: dict[bytes, Any]
     """The rows of ``heads``, by key."""
@@ -59,7 +59,7 @@ def audit(path: Path) -> Audit:
             entries = db.execute("SELECT * FROM entries ORDER BY position").fetchall()
     newest = {row["aggregate"]: row for row in entries}
     assert newest.keys() == heads.keys()
-    found: list[Found] = []
+    events: list[StoredEvent] = []
     versions: dict[int, list[int]] = {number: [] for number in heads}
     event_seqs: dict[int, list[int]] = {number: [] for number in heads}
     for position, number, kind, version, client, _user, _ms, _checksum, body in entries:
@@ -69,7 +69,7 @@ def audit(path: Path) -> Audit:
                 assert seq <= int.from_bytes(sequences.get((number, client), b""))
                 event_seqs[number].append(event_seq)
                 key = heads[number]["key"]
-                found.append(Found(position, key, version, client, seq, event_id, value))
+                events.append(StoredEvent(position, key, version, client, seq, event_id, value))
     for number, head in heads.items():
         is_live, seqs = head["lifecycle"] == LIVE, event_seqs[number]
         assert is_live == (newest[number]["kind"] != DELETED)
@@ -78,4 +78,4 @@ def audit(path: Path) -> Audit:
         assert versions[number] == list(readable)
         assert seqs == list(range(head["event_seq"] - len(seqs) + 1, head["event_seq"] + 1))
         assert head["first_version"] != 1 or seqs[:1] in ([], [1])
-    return Audit(found, {head["key"]: head for head in heads.values()})
+    return Audit(events, {head["key"]: head for head in heads.values()})

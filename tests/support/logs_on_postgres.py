@@ -77,6 +77,6 @@ def dsn(url: str) -> Dsn:
     return parse_dsn(url, own=OPTIONS)
 
 
-def look_into(url: str) -> psycopg.Connection[Any]:
+def connect_directly(url: str) -> psycopg.Connection[Any]:
     """A foreign connection to a log's tables, on autocommit."""
     return psycopg.connect(dsn(url).conninfo, autocommit=True)

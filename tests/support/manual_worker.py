@@ -14,7 +14,6 @@ from sqlalchemy import select
 from sqlalchemy.orm import Session, sessionmaker
 
 from landed import Api, ApiClient, Effect, Found, Landed, NotFound, Result, Tombstoned
-from landed._internal.clock import MonotonicMs, WallMs
 from landed._internal.fingerprint import canonical_json
 from landed.db.connection import AppContext
 from landed.db.database import Database
@@ -24,8 +23,6 @@ from landed.effects.loops.executor import Executor
 from landed.effects.loops.reconciler import AttemptRecovery, Reconciler
 from landed.effects.rules.states import AttemptOutcome
 from landed.effects.rules.transitions import OrderPolicy
-from landed.effects.store import records as contracts
-from landed.effects.store import records as effect_view
 from landed.effects.store import records as effects
 from landed.effects.store.attempts import GRACE_US
 from landed.ops.housekeeping import Housekeeper
@@ -34,31 +31,15 @@ from landed.worker.dispatch.dispatcher import Dispatcher, QueueRunner
 from landed.worker.dispatch.loops import WorkerRun
 from tests.support import work_records
 from tests.support.databases import AppDb
-from tests.support.fake_api import FakeApis
+from tests.support.fake_api import FakeApi
 from tests.support.internals import attempts, incidents, reconciliations
 from tests.support.internals import effects as effect_rows
+from tests.support.manual_clock import ManualClock
 
 QUICK = WorkerSettings(
     retry_us=0, retry_max_us=0, lookup_us=0, lookup_max_us=0, breaker_after=1_000_000
 )
 """Retries immediately and never pauses, so that no test waits."""
-
-
-class Turned:
-    """A clock that a test turns."""
-
-    def __init__(self, wall_ms: int = 1_800_000_000_000) -> None:
-        self.ms = 0.0
-        self._wall_ms = wall_ms
-
-    def wall_ms(self) -> WallMs:
-        return WallMs(int(self._wall_ms + self.ms))
-
-    def monotonic_ms(self) -> MonotonicMs:
-        return MonotonicMs(self.ms)
-
-    def advance(self, seconds: float) -> None:
-        self.ms += seconds * 1000
 
 
 @dataclass
@@ -71,7 +52,7 @@ class Acme:
     collect: Effect[Any]
     hosts: HostLimiter
     policy: OrderPolicy | None
-    facts: list[tuple[str, Mapping[str, object]]] = field(default_factory=list)
+    log_events: list[tuple[str, Mapping[str, object]]] = field(default_factory=list)
 
     @property
     def executor(self) -> Executor:
@@ -89,7 +70,7 @@ class Acme:
     def housekeeper(self) -> Housekeeper:
         return Housekeeper(self.worker_context)
 
-    def ask(self, key: str, *, version: int | None = None, **more: Any) -> UUID:
+    def enqueue(self, key: str, *, version: int | None = None, **more: Any) -> UUID:
         """Request one effect; with a version, an ordered one."""
         order = None
         if version is not None:
@@ -100,50 +81,50 @@ class Acme:
                 version=version,
                 policy=self.policy,
             )
-        intent = work_records.intent(
+        request = work_records.effect_request(
             key, {"id": "i1", "key": key}, contract=self.contract, order=order, **more
         )
         return self.db.transact(
             lambda conn: (
-                effects.request(self.worker_context.database.context.on(conn), intent).effect_id
+                effects.request(self.worker_context.database.context.on(conn), request).effect_id
             )
         )
 
     def enqueue_many(self, keys: Iterable[str]) -> list[UUID]:
         """Request effects in one transaction."""
-        intents = [
-            work_records.intent(key, {"id": key, "key": key}, contract=self.contract)
+        requests = [
+            work_records.effect_request(key, {"id": key, "key": key}, contract=self.contract)
             for key in keys
         ]
         return self.db.transact(
             lambda conn: [
-                effects.request(self.worker_context.database.context.on(conn), intent).effect_id
-                for intent in intents
+                effects.request(self.worker_context.database.context.on(conn), request).effect_id
+                for request in requests
             ]
         )
 
-    def see(self, effect_id: UUID) -> effect_view.EffectView:
+    def read_effect(self, effect_id: UUID) -> effects.EffectView:
         with self.db.engine.connect() as conn:
-            return work_records.seen(conn, effect_id)
+            return work_records.read_effect(conn, effect_id)
 
     def attempts(self, effect_id: UUID) -> list[Any]:
         with self.db.engine.connect() as conn:
             query = select(attempts).where(attempts.c.task_id == effect_id)
             return list(conn.execute(query.order_by(attempts.c.attempt_no)))
 
-    def questions(self, effect_id: UUID) -> list[Any]:
+    def lookups(self, effect_id: UUID) -> list[Any]:
         with self.db.engine.connect() as conn:
             query = select(reconciliations).where(reconciliations.c.effect_id == effect_id)
             return list(conn.execute(query.order_by(reconciliations.c.checked_at)))
 
-    def reviews(self) -> list[tuple[str, str]]:
+    def open_incidents(self) -> list[tuple[str, str]]:
         with self.db.engine.connect() as conn:
             query = select(incidents.c.kind, incidents.c.severity).where(
                 incidents.c.state == "open"
             )
             return sorted((row.kind, row.severity) for row in conn.execute(query))
 
-    def outdate(self, effect_id: UUID, by_us: int = GRACE_US + 60_000_000) -> None:
+    def expire_attempt(self, effect_id: UUID, by_us: int = GRACE_US + 60_000_000) -> None:
         """Let an open attempt be past its deadline, as time would."""
         self.shift(effect_id, send_deadline=by_us)
 
@@ -156,32 +137,32 @@ class Acme:
             )
         )
 
-    async def settle(self, effect_id: UUID, *, rounds: int = 20) -> effect_view.EffectView:
+    async def settle(self, effect_id: UUID, *, rounds: int = 20) -> effects.EffectView:
         """Let executor and reconciler work until the effect is settled, or nothing is due."""
         executor, reconciler = self.executor, self.reconciler
         for _ in range(rounds):
             if await executor.run_once() + await reconciler.run_once() == 0:
                 break
-        return self.see(effect_id)
+        return self.read_effect(effect_id)
 
 
 @asynccontextmanager
 async def acme(
     db: AppDb,
-    far: FakeApis | None = None,
+    fake_api: FakeApi | None = None,
     *,
     contract: Contract = work_records.REPLAYS,
     worker_settings: WorkerSettings = QUICK,
     policy: OrderPolicy | None = None,
-    clock: Turned | None = None,
+    clock: ManualClock | None = None,
     send: Callable[[FakeAttempt], Any] | None = None,
     on_event: Callable[[str, Mapping[str, object]], None] | None = None,
 ) -> AsyncIterator[Acme]:
-    """Start an application whose effects call ``far`` over HTTP, unless ``send`` replaces the attempt."""
-    facts: list[tuple[str, Mapping[str, object]]] = []
+    """Start an application whose effects call ``fake_api`` over HTTP, unless ``send`` replaces the attempt."""
+    log_events: list[tuple[str, Mapping[str, object]]] = []
 
     def _on_event(name: str, fields: Mapping[str, object]) -> None:
-        facts.append((name, fields))
+        log_events.append((name, fields))
         if on_event is not None:
             on_event(name, fields)
 
@@ -192,7 +173,7 @@ async def acme(
     )
     landed = Landed("shop", sessionmaker(db.engine))
     landed.runtime.on_event = _on_event
-    api = Api(work_records.API, "http://127.0.0.1:9" if far is None else far.url)
+    api = Api(work_records.API, "http://127.0.0.1:9" if fake_api is None else fake_api.url)
     api.contract = contract  # exactly this one, without the default status codes
     collect = add_effect(landed, api, "collect", send)
     add_effect(landed, api, "refund", send)
@@ -207,9 +188,7 @@ async def acme(
     )
     async with aclosing(api.pools):
         registry.freeze()
-        db.transact(
-            lambda conn: contracts.register(app_context.on(conn), work_records.API, contract)
-        )
+        db.transact(lambda conn: effects.register(app_context.on(conn), work_records.API, contract))
         hosts = HostLimiter(
             work_records.API,
             contract,
@@ -218,7 +197,7 @@ async def acme(
             worker_settings=worker_settings,
             on_event=_on_event,
         )
-        yield Acme(db, worker_context, contract, collect, hosts, policy, facts)
+        yield Acme(db, worker_context, contract, collect, hosts, policy, log_events)
 
 
 @dataclass(frozen=True)
@@ -235,7 +214,7 @@ class FakeAttempt:
 def add_effect(
     landed: Landed, provider: Api, name: str, send: Callable[[FakeAttempt], Any] | None = None
 ) -> Effect[Any]:
-    """Register an effect for ``FakeApis``, with the functions that its contract requires."""
+    """Register an effect for ``FakeApi``, with the functions that its contract requires."""
     contract = provider.contract
 
     async def trace(step: str, _info: object) -> None:

@@ -110,7 +110,7 @@ class Pooler:
                     self.hops += last not in (None, server)
                     last = server
                 server.sendall(message(kind, body))
-                if kind in _ENDS_WITH_READY and self._publisher(server, client) == b"I":
+                if kind in _ENDS_WITH_READY and self._relay_response(server, client) == b"I":
                     self._servers.put(server)
                     server = None
         if server is not None:  # it left within a transaction
@@ -128,13 +128,13 @@ class Pooler:
             if code not in _NO_ENCRYPTION:
                 break
             client.sendall(b"N")
-        reported = message(b"R", struct.pack("!i", 0))
+        greeting = message(b"R", struct.pack("!i", 0))
         for name, value in _GREETING.items():
-            reported += message(b"S", f"{name}\0{value}\0".encode())
-        client.sendall(reported + message(b"K", struct.pack("!ii", 1, 1)) + message(b"Z", b"I"))
+            greeting += message(b"S", f"{name}\0{value}\0".encode())
+        client.sendall(greeting + message(b"K", struct.pack("!ii", 1, 1)) + message(b"Z", b"I"))
 
     @staticmethod
-    def _publisher(server: socket.socket, client: socket.socket) -> bytes:
+    def _relay_response(server: socket.socket, client: socket.socket) -> bytes:
         while True:
             kind, body = read_message(server)
             client.sendall(message(kind, body))

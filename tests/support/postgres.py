@@ -25,7 +25,7 @@ from typing import TYPE_CHECKING, Any
 import psycopg
 from psycopg import sql
 
-from tests.support.lines import kill_with_children
+from tests.support.process_output import kill_with_children
 
 if TYPE_CHECKING:
     from tests.support.certificates import Authority
@@ -99,8 +99,8 @@ class Cluster:
         try:
             admin.execute(statement)
         except psycopg.errors.QueryCanceled as e:
-            requested = "SELECT pid, state, wait_event, left(query, 80) FROM pg_stat_activity"
-            sessions = admin.execute(requested).fetchall()
+            query = "SELECT pid, state, wait_event, left(query, 80) FROM pg_stat_activity"
+            sessions = admin.execute(query).fetchall()
             raise AssertionError(
                 f"not done within {STATEMENT_S} s: {statement!r}; these sessions are there: {sessions}"
             ) from e

@@ -23,9 +23,9 @@ from landed.log.projections.postgres.store import SETTINGS
 from tests.support.postgres import Cluster
 
 _CLOCK = """
-CREATE SCHEMA hands;
-CREATE FUNCTION hands.now() RETURNS timestamptz STABLE LANGUAGE sql AS
-    $$ SELECT to_timestamp(current_setting('hands.ms')::float8 / 1000) $$;
+CREATE SCHEMA test_clock;
+CREATE FUNCTION test_clock.now() RETURNS timestamptz STABLE LANGUAGE sql AS
+    $$ SELECT to_timestamp(current_setting('test_clock.ms')::float8 / 1000) $$;
 """
 
 
@@ -36,7 +36,9 @@ class TimedConnections(Connections):
 
     def _run_with_retry(self, work: Any, *rest: Any) -> Any:
         def timed(connection: psycopg.Connection[Any]) -> Any:
-            connection.execute("SELECT set_config('hands.ms', %s, false)", (str(self.now_ms()),))
+            connection.execute(
+                "SELECT set_config('test_clock.ms', %s, false)", (str(self.now_ms()),)
+            )
             return work(connection)
 
         return super()._run_with_retry(timed, *rest)
@@ -44,7 +46,7 @@ class TimedConnections(Connections):
     def close(self) -> None:
         """It is shared."""
 
-    def close_at_last(self) -> None:
+    def close_shared(self) -> None:
         super().close()
 
 
@@ -57,18 +59,18 @@ class SharedStates:
         self._admin.execute(_CLOCK)
         migrate(self._admin, statements.PART, statements.STEPS)
         self.url = url
-        on_time = {**SETTINGS, "search_path": "hands,pg_catalog"}
-        self.connections = TimedConnections(parse_dsn(url).with_settings(on_time))
+        settings = {**SETTINGS, "search_path": "test_clock,pg_catalog"}
+        self.connections = TimedConnections(parse_dsn(url).with_settings(settings))
         self._names = count(1)
 
     def name(self) -> str:
         """A projection that no test used before."""
-        name = f"story {next(self._names)}"
+        name = f"projection {next(self._names)}"
         self._admin.execute("INSERT INTO landed.landed_projections VALUES (%s, '{}')", (name,))
         return name
 
     def close(self) -> None:
-        self.connections.close_at_last()
+        self.connections.close_shared()
         self._admin.close()
 
     def projection(

@@ -16,11 +16,8 @@ from landed._internal.fingerprint import canonical_json, fingerprint_json
 from landed.db.connection import DURABLE, AppConnection
 from landed.effects import Contract, Fence, KeySupport, Lookup, StatusMap, Tombstone
 from landed.effects.rules.states import Ambiguous, AttemptOutcome, Success
-from landed.effects.store import attempts as beginning
-from landed.effects.store import attempts as ending
-from landed.effects.store import records as effect_view
+from landed.effects.store import attempts, state_changes
 from landed.effects.store import records as effects
-from landed.effects.store import state_changes
 from landed.inbox import receipts
 from landed.inbox.classification import AcceptedEvent, Disposition, fingerprint_event
 from landed.inbox.events import DeliveredEvent, IdentityRule, Verified
@@ -57,7 +54,7 @@ LOOKUP_ONLY = Contract(
     statuses=StatusMap(success=(200,), is_success_durable=True, rejections=(402,)),
     lookup=Lookup(lag=0.0),
 )
-NOTHING = Contract(
+NO_GUARANTEES = Contract(
     statuses=StatusMap(success=(200,), is_success_durable=True),
     ambiguity_reason="an operator checks the bank statement",
 )
@@ -67,7 +64,7 @@ DELAYS = state_changes.Delays()
 CAUSE = Cause(kind="local", id="test")
 
 
-def intent(
+def effect_request(
     key: str,
     payload: Any = None,
     *,
@@ -90,46 +87,44 @@ def intent(
     )
 
 
-def seen(conn: Connection, effect_id: UUID) -> effect_view.EffectView:
-    found = effect_view.view(conn, effect_id)
+def read_effect(conn: Connection, effect_id: UUID) -> effects.EffectView:
+    found = effects.view(conn, effect_id)
     assert found is not None
     return found
 
 
-def begun(
+def begin_attempt(
     db: AppConnection, effect_id: UUID, contract: Contract = REPLAYS
-) -> beginning.BegunAttempt:
-    result = beginning.begin(db, seen(db.conn, effect_id), contract, worker="w1")
-    assert isinstance(result, beginning.BegunAttempt), result
+) -> attempts.BegunAttempt:
+    result = attempts.begin(db, read_effect(db.conn, effect_id), contract, worker="w1")
+    assert isinstance(result, attempts.BegunAttempt), result
     return result
 
 
-def attempted(
+def run_attempt(
     db: AppConnection,
     effect_id: UUID,
     result: AttemptOutcome,
     contract: Contract = REPLAYS,
     delays: state_changes.Delays = DELAYS,
-) -> effect_view.EffectView:
+) -> effects.EffectView:
     """Run one whole attempt that ends with this outcome."""
-    start = begun(db, effect_id, contract)
+    start = begin_attempt(db, effect_id, contract)
     end_attempt(db, start.effect, contract, result, delays=delays)
-    return seen(db.conn, effect_id)
+    return read_effect(db.conn, effect_id)
 
 
-def confirmed(db: AppConnection, key: str) -> effect_view.EffectView:
-    requested = effects.request(db, intent(key))
-    return attempted(db, requested.effect_id, Success(b"ok", "ref-1", "200"))
+def confirmed_effect(db: AppConnection, key: str) -> effects.EffectView:
+    requested = effects.request(db, effect_request(key))
+    return run_attempt(db, requested.effect_id, Success(b"ok", "ref-1", "200"))
 
 
-def unknown_effect(
-    db: AppConnection, key: str, contract: Contract = REPLAYS
-) -> effect_view.EffectView:
-    requested = effects.request(db, intent(key, contract=contract))
-    return attempted(db, requested.effect_id, Ambiguous("reset"), contract)
+def unknown_effect(db: AppConnection, key: str, contract: Contract = REPLAYS) -> effects.EffectView:
+    requested = effects.request(db, effect_request(key, contract=contract))
+    return run_attempt(db, requested.effect_id, Ambiguous("reset"), contract)
 
 
-def arrival(
+def new_receipt(
     id: str = "e1",
     data: bytes = b'{"cents": 1200}',
     *,
@@ -159,19 +154,19 @@ def arrival(
     )
 
 
-def together(*works: Callable[[], T]) -> list[T | Exception]:
+def run_concurrently(*functions: Callable[[], T]) -> list[T | Exception]:
     """Run works at once, each on a thread of its own; what each returned or raised, in order."""
-    barrier = Barrier(len(works))
+    barrier = Barrier(len(functions))
 
-    def run(work: Callable[[], T]) -> T | Exception:
+    def run(function: Callable[[], T]) -> T | Exception:
         barrier.wait(60)
         try:
-            return work()
+            return function()
         except Exception as e:  # noqa: BLE001  # the test inspects it
             return e
 
-    with ThreadPoolExecutor(len(works)) as pool:
-        return list(pool.map(run, works))
+    with ThreadPoolExecutor(len(functions)) as pool:
+        return list(pool.map(run, functions))
 
 
 def counts(conn: Connection) -> dict[str, int]:
@@ -187,7 +182,7 @@ def statements(engine):
     """Collect the statements that an engine runs, settings of a transaction apart."""
     ran: list[str] = []
 
-    def note(_conn, _cursor, statement, *_rest):
+    def record(_conn, _cursor, statement, *_rest):
         if not statement.startswith(
             (
                 f"SELECT {DURABLE}",
@@ -200,14 +195,14 @@ def statements(engine):
         ):
             ran.append(statement)
 
-    event.listen(engine, "before_cursor_execute", note)
+    event.listen(engine, "before_cursor_execute", record)
     try:
         yield ran
     finally:
-        event.remove(engine, "before_cursor_execute", note)
+        event.remove(engine, "before_cursor_execute", record)
 
 
-def open_reviews(conn: Connection) -> list[RowMapping]:
+def open_incidents(conn: Connection) -> list[RowMapping]:
     """The open incidents."""
     return list(conn.execute(select(tables.incidents).where(IS_OPEN)).mappings())
 
@@ -224,8 +219,8 @@ def claim(db, *, queue, owner, limit, lease_us=claims.LEASE_US) -> list[claims.C
     return claims.claim_all(db, {queue: request}, owner=owner).claims
 
 
-def end_attempt(db, effect, contract, outcome, *, delays, attempt_no=None) -> ending.AttemptEnd:
+def end_attempt(db, effect, contract, outcome, *, delays, attempt_no=None) -> attempts.AttemptEnd:
     """Store the outcome of one attempt, by default the latest."""
     number = effect.attempt_no if attempt_no is None else attempt_no
-    finished = ending.FinishedAttempt(effect, contract, outcome, delays, number)
-    return ending.end_all(db, [finished])[0]
+    finished = attempts.FinishedAttempt(effect, contract, outcome, delays, number)
+    return attempts.end_all(db, [finished])[0]

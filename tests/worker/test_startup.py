@@ -14,9 +14,9 @@ from landed.effects import Contract
 from landed.effects.registry import effects_of
 from landed.outbox.sinks import LogSink
 from tests.support.databases import APP_NAME, AppDb, on_sqlite
-from tests.support.declared_shop import Shop
 from tests.support.deliveries import TYPE, cloudevents, ignore
 from tests.support.internals import contracts, effects
+from tests.support.sample_shop import Shop
 
 DATABASES = ["postgres"]
 

@@ -29,9 +29,9 @@ from landed.worker.dispatch.loops import (
 )
 from tests.support import forked, manual_worker, work_records
 from tests.support.databases import on_sqlite
-from tests.support.fake_api import fake_apis
+from tests.support.fake_api import serve_fake_api
 from tests.support.internals import effects as effect_rows
-from tests.support.lines import next_line
+from tests.support.process_output import next_line
 from tests.support.sample_app import until
 
 DATABASES = ["postgres"]
@@ -180,9 +180,9 @@ def _settled(db) -> int:
 
 async def test_a_worker_executes_every_effect_once_despite_lost_responses_and_api_errors(app_db):
     faults = ["lose", "drop", "status:429", "", "half", "status:409"] * 3
-    with fake_apis(faults=deque(faults)) as far:
+    with serve_fake_api(faults=deque(faults)) as fake_api:
         contract = replace(work_records.REPLAYS, lookup=None)
-        async with manual_worker.acme(app_db, far, contract=contract) as acme:
+        async with manual_worker.acme(app_db, fake_api, contract=contract) as acme:
             ids = acme.enqueue_many(f"k{n}" for n in range(20))
             worker = Worker(
                 create_loops(acme.worker_context),
@@ -193,8 +193,10 @@ async def test_a_worker_executes_every_effect_once_despite_lost_responses_and_ap
             await until(lambda: _settled(app_db) == len(ids))
             worker.stop()
             await running
-            assert {acme.see(effect_id).state for effect_id in ids} == {EffectState.CONFIRMED}
-            assert set(far.executions.values()) == {1}
-            assert far.effects == 20
+            assert {acme.read_effect(effect_id).state for effect_id in ids} == {
+                EffectState.CONFIRMED
+            }
+            assert set(fake_api.executions.values()) == {1}
+            assert fake_api.effects == 20
             with app_db.engine.connect() as conn:
                 assert invariants.check(app_db.on(conn)) == []

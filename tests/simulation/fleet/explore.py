@@ -78,7 +78,7 @@ def simulate(plan: RunPlan, *, is_reported: bool = True) -> Finding:
     loop = SimLoop(
         plan.seed, faults=plan.faults, on_event=history.noter("network"), horizon_s=_HORIZON_S
     )
-    loop.network.tells_arrivals = is_reported
+    loop.network.reports_arrivals = is_reported
     begun_at = loop.time()
     try:
         loop.run(_run(plan, history))

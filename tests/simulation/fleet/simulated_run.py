@@ -258,7 +258,7 @@ class SimulatedRun:
     # --- without --------------------------------------------------------------------------------
 
     async def _run_without_faults(self) -> None:
-        sim_loop().calm()
+        sim_loop().stop_faults()
         self._server.clear_flaws()
         await self._server.be_up()
         self._history.note("simulator", "faults.ended")

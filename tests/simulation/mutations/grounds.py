@@ -15,7 +15,7 @@ from tests.simulation.mutations.mutation import Ground
 from tests.simulation.shop.databases import open_database
 from tests.simulation.shop.generator import generate
 from tests.simulation.shop.run import run
-from tests.support.simulated.faults import CALM
+from tests.support.simulated.faults import NO_FAULTS
 
 
 def _two_replicas(seed: int) -> RunPlan:
@@ -50,7 +50,7 @@ def _beside_a_foreign_writer(seed: int) -> RunPlan:
         for request in callers
     ]
     callers = tuple((request,) for request in requests[:2])
-    faults = replace(CALM, lose_before=0.15, silence=0.0)
+    faults = replace(NO_FAULTS, lose_before=0.15, silence=0.0)
     return replace(
         plan,
         accounts=(account,),

@@ -17,7 +17,7 @@ from tests.simulation.shop.generator import generate, repair
 from tests.simulation.shop.history import History
 from tests.simulation.shop.run import run
 from tests.simulation.shop.scenario import Scenario
-from tests.support.compiled import share_compiled_statements
+from tests.support.statement_cache import share_compiled_statements
 
 SHRINK_RUNS_MAX: Final = 120
 

@@ -10,10 +10,10 @@ from tests.support.simulated.event_loop import (
     sim_loop,
     this_host,
 )
-from tests.support.simulated.faults import CALM, FaultSettings
+from tests.support.simulated.faults import NO_FAULTS, FaultSettings
 
 __all__ = [
-    "CALM",
+    "NO_FAULTS",
     "FaultSettings",
     "HostClock",
     "RunFailedError",

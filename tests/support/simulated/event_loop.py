@@ -31,9 +31,9 @@ from msgspec import Struct
 
 from landed._internal.clock import MonotonicMs, WallMs
 from landed._internal.instrumentation import EventCallback, ignore_event
-from tests.support.simulated.faults import CALM, FaultSettings
+from tests.support.simulated.faults import NO_FAULTS, FaultSettings
 from tests.support.simulated.network import (
-    HERE,
+    CURRENT_HOST,
     LOCALHOST,
     Network,
     SimServer,
@@ -146,10 +146,10 @@ class _Call(NamedTuple):
 class _Worker:
     """A simulated worker thread. It returns results in the order in which it ran the calls."""
 
-    __slots__ = ("news_at",)
+    __slots__ = ("last_result_at",)
 
     def __init__(self) -> None:
-        self.news_at = 0.0
+        self.last_result_at = 0.0
 
 
 class Threads:
@@ -192,8 +192,8 @@ class Threads:
                 result = call.function()
             except BaseException as raised:  # noqa: BLE001  # raised where it is awaited, as by real executors
                 error = raised
-            worker.news_at = max(worker.news_at, self._loop.time() + self._delay())
-            self._loop.call_at(worker.news_at, _report, call.future, result, error)
+            worker.last_result_at = max(worker.last_result_at, self._loop.time() + self._delay())
+            self._loop.call_at(worker.last_result_at, _report, call.future, result, error)
         if self._waiting:
             self._start(worker, self._waiting.popleft())
         else:
@@ -226,7 +226,7 @@ START_S: Final = 1000.0
 """The virtual time at which a run starts. It is not 0, so that no timestamp is falsy."""
 HORIZON_S: Final = 7 * 86_400.0
 """The default time limit of a run, in virtual seconds."""
-_TURNS_MAX: Final = 200_000
+_ITERATIONS_MAX: Final = 200_000
 """The number of loop iterations without time passing that indicates a busy loop."""
 _TIMERS_MIN: Final = 128
 """Cancelled timers are removed only when the heap is larger than this."""
@@ -259,7 +259,7 @@ class SimLoop(base_events.BaseEventLoop):
         self,
         seed: int | str = 0,
         *,
-        faults: FaultSettings = CALM,
+        faults: FaultSettings = NO_FAULTS,
         on_event: EventCallback = ignore_event,
         horizon_s: float = HORIZON_S,
     ) -> None:
@@ -274,7 +274,7 @@ class SimLoop(base_events.BaseEventLoop):
         self._timers: list[tuple[float, int, SimHandle]] = []
         self._timers_made = 0
         self._timers_max = _TIMERS_MIN
-        self._turns = 0
+        self._iterations = 0
         self._threads_rng = self.stream("threads")
         self._threads: dict[Executor | None, Threads] = {}
         self._clocks: dict[str, HostClock] = {}
@@ -303,16 +303,16 @@ class SimLoop(base_events.BaseEventLoop):
         """Return the simulated clock of the machine named ``host``, by default the current one."""
         return self._clocks.setdefault(host or this_host(), HostClock(self.time))
 
-    def calm(self) -> None:
+    def stop_faults(self) -> None:
         """Stop injecting faults into the simulation, and resume all paused simulated machines.
 
         Delays that have already started are not shortened.
         """
-        self.faults = self.network.faults = CALM
+        self.faults = self.network.faults = NO_FAULTS
         for host in list(self._paused):
             self.resume(host)
         for threads in self._threads.values():
-            threads.faults = CALM
+            threads.faults = NO_FAULTS
 
     def pause(self, host: str) -> None:
         """Freeze the simulated machine ``host``, as SIGSTOP would, until ``resume`` is called.
@@ -378,10 +378,10 @@ class SimLoop(base_events.BaseEventLoop):
         ready, paused, timers = self._ready, self._paused, self._timers
         while True:
             if ready or self._stopping:
-                self._turns += 1
-                if self._turns > _TURNS_MAX:
+                self._iterations += 1
+                if self._iterations > _ITERATIONS_MAX:
                     raise SimulationStuckError(
-                        f"Busy loop: {_TURNS_MAX} iterations ran without time passing. Look for a "
+                        f"Busy loop: {_ITERATIONS_MAX} iterations ran without time passing. Look for a "
                         "task that loops without waiting."
                     )
             else:
@@ -390,7 +390,7 @@ class SimLoop(base_events.BaseEventLoop):
                 ready.append(heappop(timers)[2])
             for _ in range(len(ready)):
                 handle = ready.popleft()
-                if handle.callback is None or (paused and self._holds_back(handle)):
+                if handle.callback is None or (paused and self._defer_if_paused(handle)):
                     continue
                 try:
                     handle.context.run(handle.callback, *handle.args)
@@ -401,8 +401,8 @@ class SimLoop(base_events.BaseEventLoop):
             if self._stopping:
                 return
 
-    def _holds_back(self, handle: SimHandle) -> bool:
-        host = handle.context.get(HERE, LOCALHOST)
+    def _defer_if_paused(self, handle: SimHandle) -> bool:
+        host = handle.context.get(CURRENT_HOST, LOCALHOST)
         held = self._paused.get(host)
         if held is None:
             return False
@@ -428,7 +428,7 @@ class SimLoop(base_events.BaseEventLoop):
                 "Deadlock: no timer is pending, and these tasks are waiting: "
                 + _list_tasks(self._pending())
             )
-        self._turns = 0
+        self._iterations = 0
         self._now = max(self._now, timers[0][0])
         if self._now > self._end:
             raise SimulationStuckError(
@@ -453,7 +453,7 @@ class SimLoop(base_events.BaseEventLoop):
         **_options: object,
     ) -> SimServer:
         """Create and return a server that listens on a port of the simulated network."""
-        _refuse_unknown(ssl, sock)
+        _reject_unsupported(ssl, sock)
         server = self.network.listen(protocol_factory, host, port)
         if start_serving:
             await server.start_serving()
@@ -470,7 +470,7 @@ class SimLoop(base_events.BaseEventLoop):
         **_options: object,
     ) -> tuple[SimTransport, asyncio.BaseProtocol]:
         """Connect to a host and port of the simulated network."""
-        _refuse_unknown(ssl, sock)
+        _reject_unsupported(ssl, sock)
         if host is None or port is None:
             raise ValueError("Both host and port are required.")
         return await self.network.connect(protocol_factory, host, port)
@@ -531,7 +531,7 @@ class SimLoop(base_events.BaseEventLoop):
             finally:
                 pending = self._pending()
                 left = _list_tasks(pending)
-                self._sweep(pending)
+                self._cancel_tasks(pending)
                 if is_clean and pending:
                     raise RunFailedError(
                         f"The simulation ended with tasks left behind: {left}. Await or cancel them "
@@ -550,7 +550,7 @@ class SimLoop(base_events.BaseEventLoop):
         tasks = (reference() for reference in self._tasks)
         return [task for task in tasks if task is not None and not task.done()]
 
-    def _sweep(self, pending: list[asyncio.Task[Any]]) -> None:
+    def _cancel_tasks(self, pending: list[asyncio.Task[Any]]) -> None:
         for task in pending:
             task.cancel()
         self._end = self._now + HORIZON_S
@@ -563,7 +563,7 @@ def run(
     main: Coroutine[Any, Any, T],
     *,
     seed: int | str = 0,
-    faults: FaultSettings = CALM,
+    faults: FaultSettings = NO_FAULTS,
     on_event: EventCallback = ignore_event,
     horizon_s: float = HORIZON_S,
 ) -> T:
@@ -598,7 +598,7 @@ def _list_tasks(tasks: list[asyncio.Task[Any]]) -> str:
     return ", ".join(f"{task.get_name()} {task.get_coro()!r}" for task in tasks) or "no task"
 
 
-def _refuse_unknown(ssl: object, sock: object) -> None:
+def _reject_unsupported(ssl: object, sock: object) -> None:
     if ssl or sock:
         raise NotImplementedError(
             "The simulated network does not support the ssl= and sock= arguments."

@@ -62,7 +62,7 @@ class FaultSettings:
     executor_stall_s: Span = (0.01, 2.0)
 
 
-CALM: Final = FaultSettings()
+NO_FAULTS: Final = FaultSettings()
 """Settings without any faults."""
 
 
@@ -99,9 +99,9 @@ def draw_faults(rng: Random, slow_s: float) -> FaultSettings:
 # the second response. A proxy may deliver a duplicate long after the response. An idempotent writer
 # must be safe in both cases.
 
-Again = Callable[[str], None]
-OLD_POOL: Final = "an old pool"
-TWICE: Final = "delivered twice"
+OnDuplicate = Callable[[str], None]
+POOL_RESEND: Final = "an old pool"
+LATE_DUPLICATE: Final = "delivered twice"
 
 _DEFINITE: Final = (VersionConflictError, SequenceTakenError, SequenceInFlightError)
 """The rejections that a resending client reports.
@@ -126,39 +126,39 @@ class DuplicatedWrites:
         self._copy_rate = copy
         self._timeout_s = timeout_s
         self._rng = rng
-        self._is_calm = False
+        self._is_stopped = False
         self._copies: set[asyncio.Task[None]] = set()
 
     async def write(
-        self, log: Log, write: Write, *, timeout_s: float | None, again: Again
+        self, log: Log, write: Write, *, timeout_s: float | None, on_duplicate: OnDuplicate
     ) -> Appended:
         """Send a write to the log and return the result, sometimes sending a duplicate too.
 
-        The callback ``again`` receives the cause of each duplicate just before it is sent.
+        The callback ``on_duplicate`` receives the cause of each duplicate just before it is sent.
 
         Raises:
             LandedError: The write failed. After a resend, this may be the second attempt's error.
         """
         try:
-            landed = await self._send(log, write, timeout_s, again)
+            appended = await self._send(log, write, timeout_s, on_duplicate)
         except OutcomeUnknownError:
-            self._copy_later(log, write, again, self._copy_rate)
+            self._copy_later(log, write, on_duplicate, self._copy_rate)
             raise
         except _DEFINITE:
-            self._copy_later(log, write, again, self._copy_rate * _REJECTED_FACTOR)
+            self._copy_later(log, write, on_duplicate, self._copy_rate * _REJECTED_FACTOR)
             raise
-        self._copy_later(log, write, again, self._copy_rate)
-        return landed
+        self._copy_later(log, write, on_duplicate, self._copy_rate)
+        return appended
 
     async def _send(
-        self, log: Log, write: Write, timeout_s: float | None, again: Again
+        self, log: Log, write: Write, timeout_s: float | None, on_duplicate: OnDuplicate
     ) -> Appended:
         try:
             return await log.write(write, timeout_s=timeout_s)
         except OutcomeUnknownError as unknown:
-            if self._is_calm or self._rng.random() >= self._resend_rate:
+            if self._is_stopped or self._rng.random() >= self._resend_rate:
                 raise
-            again(OLD_POOL)
+            on_duplicate(POOL_RESEND)
             try:
                 return await log.write(write, timeout_s=timeout_s)
             except _DEFINITE:
@@ -166,26 +166,30 @@ class DuplicatedWrites:
             except LandedError:
                 raise unknown from None
 
-    def _copy_later(self, log: Log, write: Write, again: Again, probability: float) -> None:
-        if not self._is_calm and self._rng.random() < probability:
+    def _copy_later(
+        self, log: Log, write: Write, on_duplicate: OnDuplicate, probability: float
+    ) -> None:
+        if not self._is_stopped and self._rng.random() < probability:
             delay_s = self._timeout_s * 4 * self._rng.random()
-            task = asyncio.create_task(self._copy(log, write, delay_s, again))
+            task = asyncio.create_task(self._copy(log, write, delay_s, on_duplicate))
             self._copies.add(task)
             task.add_done_callback(self._copies.discard)
 
-    async def _copy(self, log: Log, write: Write, delay_s: float, again: Again) -> None:
+    async def _copy(
+        self, log: Log, write: Write, delay_s: float, on_duplicate: OnDuplicate
+    ) -> None:
         await asyncio.sleep(delay_s)
-        again(TWICE)
+        on_duplicate(LATE_DUPLICATE)
         with suppress(LandedError):
             await log.write(write)
 
-    async def settle(self) -> None:
+    async def drain(self) -> None:
         """Stop duplicating writes, and wait until the duplicates already scheduled are delivered."""
-        self._is_calm = True
+        self._is_stopped = True
         if self._copies:
             await asyncio.wait(self._copies)
 
-    async def end(self) -> None:
+    async def cancel(self) -> None:
         """Cancel the duplicate writes that have not been delivered yet, to simulate a crash."""
         for task in list(self._copies):
             task.cancel()

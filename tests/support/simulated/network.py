@@ -38,19 +38,19 @@ class SimSocket:
     type = socket.SOCK_STREAM
     proto = socket.IPPROTO_TCP
 
-    def __init__(self, here: HostAndPort, there: HostAndPort | None) -> None:
-        self._here = here
-        self._there = there
+    def __init__(self, local: HostAndPort, remote: HostAndPort | None) -> None:
+        self._local = local
+        self._remote = remote
 
     def getsockname(self) -> HostAndPort:
         """Return the local address."""
-        return self._here
+        return self._local
 
     def getpeername(self) -> HostAndPort:
         """Return the remote address."""
-        if self._there is None:
+        if self._remote is None:
             raise connection_error(errno.ENOTCONN)
-        return self._there
+        return self._remote
 
     def setsockopt(self, *_option: object) -> None:
         """Do nothing, because a simulated socket has no options."""
@@ -80,19 +80,21 @@ class NetworkPath(Protocol):
 
     loop: asyncio.AbstractEventLoop
 
-    def arrival(self) -> float:
+    def arrival_time(self) -> float:
         """Return when a TCP segment sent now would arrive, if no earlier segment delays it."""
 
     def merges(self) -> bool:
         """Decide whether the next TCP segment is delivered together with the previous one."""
 
-    def meddle(self, sender: SimTransport, data: bytes, /) -> bool:
+    def inject_fault(self, sender: SimTransport, data: bytes, /) -> bool:
         """Decide at random whether to lose, cut short or split this TCP segment.
 
         Return ``True`` if a fault was injected. The caller must then not send the segment itself.
         """
 
-    def landed(self, sender: SimTransport, count: int, /, *, is_end: bool, sent_at: float) -> None:
+    def report_arrival(
+        self, sender: SimTransport, count: int, /, *, is_eof: bool, sent_at: float
+    ) -> None:
         """Report to the simulation's ``on_event`` callback that a TCP segment was delivered."""
 
     def reset_later(self, end: SimTransport, /) -> None:
@@ -103,7 +105,7 @@ class _Segment(NamedTuple):
     sent_at: float
     data: bytes
     """Empty for a segment that signals the end of the stream or an error."""
-    is_end: bool
+    is_eof: bool
     error: OSError | None
 
 
@@ -117,37 +119,39 @@ class SimTransport(asyncio.Transport):
 
     def __init__(
         self,
-        medium: NetworkPath,
+        network: NetworkPath,
         *,
-        here: HostAndPort,
-        there: HostAndPort,
-        is_dialler: bool,
+        local: HostAndPort,
+        remote: HostAndPort,
+        is_client: bool,
         context: contextvars.Context,
         on_lost: Callable[[SimTransport], None],
     ) -> None:
-        super().__init__({"sockname": here, "peername": there, "socket": SimSocket(here, there)})
-        self.here = here
-        self.there = there
-        self.is_dialler = is_dialler
+        super().__init__(
+            {"sockname": local, "peername": remote, "socket": SimSocket(local, remote)}
+        )
+        self.local = local
+        self.remote = remote
+        self.is_client = is_client
         self.is_cut = False
         """Whether everything that this end sends is dropped."""
-        self._medium = medium
-        self._loop = medium.loop
+        self._network = network
+        self._loop = network.loop
         self.context = context
         self._on_lost = on_lost
         self._protocol: asyncio.BaseProtocol | None = None
         self._is_buffered = False
-        self._is_made = False
-        self._flight: deque[_Segment] = deque()
+        self._is_connected = False
+        self._in_flight: deque[_Segment] = deque()
         self._last_due = 0.0
-        self._untaken = 0  # bytes in flight or in the peer's inbox
-        self._outbox = bytearray()
-        self._inbox = bytearray()
+        self._window_used = 0  # bytes in flight or in the peer's inbox
+        self._write_buffer = bytearray()
+        self._read_buffer = bytearray()
         self._closing = False
         self._lost = False
-        self._is_end_asked = False
-        self._is_end_seen = False
-        self._is_end_told = False
+        self._is_eof_written = False
+        self._is_eof_received = False
+        self._is_eof_reported = False
         self._reading_paused = False
         self._writing_paused = False
         self._high, self._low = _HIGH_WATER, _HIGH_WATER // 4
@@ -157,16 +161,21 @@ class SimTransport(asyncio.Transport):
     def start(self, protocol: asyncio.BaseProtocol) -> None:
         """Attach an asyncio protocol, and schedule ``connection_made`` and any received data."""
         self.set_protocol(protocol)
-        self._soon(self._make)
+        self._soon(self._call_connection_made)
         if self._lost:
             reset = connection_error(errno.ECONNRESET)
-            self._loop.call_at(self._medium.arrival(), self._tell_lost, reset, context=self.context)
+            self._loop.call_at(
+                self._network.arrival_time(),
+                self._call_connection_lost,
+                reset,
+                context=self.context,
+            )
 
-    def _make(self) -> None:
+    def _call_connection_made(self) -> None:
         assert self._protocol is not None
         self._protocol.connection_made(self)
-        self._is_made = True
-        self._take_soon()
+        self._is_connected = True
+        self._receive_soon()
 
     def set_protocol(self, protocol: asyncio.BaseProtocol) -> None:
         """Set the asyncio protocol that receives this transport's data."""
@@ -187,7 +196,7 @@ class SimTransport(asyncio.Transport):
         if self._closing:
             return
         self._closing = True
-        if not self._outbox:
+        if not self._write_buffer:
             self._finish(None)
 
     def abort(self) -> None:
@@ -198,7 +207,7 @@ class SimTransport(asyncio.Transport):
         """Close immediately, and pass ``error`` to the protocol's ``connection_lost``."""
         if self._lost:
             return
-        self._outbox.clear()
+        self._write_buffer.clear()
         self._closing = True
         self._finish(error)
 
@@ -208,15 +217,15 @@ class SimTransport(asyncio.Transport):
         self._lost = True
         if not isinstance(error, OSError):  # the peer does not know yet
             # A kernel that closes over unread bytes resets the connection.
-            code = connection_error(errno.ECONNRESET) if self._inbox else None
-            self._launch(b"", is_end=code is None, error=code)
-        self._inbox.clear()
+            code = connection_error(errno.ECONNRESET) if self._read_buffer else None
+            self._send(b"", is_eof=code is None, error=code)
+        self._read_buffer.clear()
         if self._protocol is None:  # not started: no protocol to tell
             self._on_lost(self)
         else:
-            self._soon(self._tell_lost, error)
+            self._soon(self._call_connection_lost, error)
 
-    def _tell_lost(self, error: Exception | None) -> None:
+    def _call_connection_lost(self, error: Exception | None) -> None:
         protocol, self._protocol = self._protocol, None
         try:
             if protocol is not None:
@@ -233,21 +242,21 @@ class SimTransport(asyncio.Transport):
         """Send bytes, and buffer those that exceed the simulated TCP window."""
         if not isinstance(data, (bytes, bytearray, memoryview)):
             raise TypeError(f"data must be bytes-like, not {type(data).__name__!r}")
-        if self._is_end_asked:
+        if self._is_eof_written:
             raise RuntimeError("Cannot call write() after write_eof()")
         if self._lost or not data:
             return
-        if not self._outbox:
-            room = WINDOW_BYTES - self._untaken
+        if not self._write_buffer:
+            room = WINDOW_BYTES - self._window_used
             if room >= len(data):
-                self._launch(bytes(data))
+                self._send(bytes(data))
                 return
             if room > 0:
                 data = memoryview(data).cast("B")
-                self._launch(bytes(data[:room]))
+                self._send(bytes(data[:room]))
                 data = data[room:]
-        self._outbox += data
-        if len(self._outbox) > self._high and not self._writing_paused:
+        self._write_buffer += data
+        if len(self._write_buffer) > self._high and not self._writing_paused:
             self._writing_paused = True
             self._call_protocol("pause_writing")
 
@@ -257,11 +266,11 @@ class SimTransport(asyncio.Transport):
 
     def write_eof(self) -> None:
         """Close the sending direction after the buffered bytes. Reading continues."""
-        if self._closing or self._is_end_asked:
+        if self._closing or self._is_eof_written:
             return
-        self._is_end_asked = True
-        if not self._outbox:
-            self._launch(b"", is_end=True)
+        self._is_eof_written = True
+        if not self._write_buffer:
+            self._send(b"", is_eof=True)
 
     def can_write_eof(self) -> bool:
         """Return ``True``, because TCP supports half-closed connections."""
@@ -269,7 +278,7 @@ class SimTransport(asyncio.Transport):
 
     def get_write_buffer_size(self) -> int:
         """Return the number of buffered bytes that are not yet sent."""
-        return len(self._outbox)
+        return len(self._write_buffer)
 
     def get_write_buffer_limits(self) -> tuple[int, int]:
         """Return the low and high watermarks of the write buffer."""
@@ -285,48 +294,48 @@ class SimTransport(asyncio.Transport):
             raise ValueError(f"high ({high!r}) must be >= low ({low!r}) must be >= 0")
         self._high, self._low = high, low
 
-    def _launch(self, data: bytes, *, is_end: bool = False, error: OSError | None = None) -> None:
+    def _send(self, data: bytes, *, is_eof: bool = False, error: OSError | None = None) -> None:
         """Send a TCP segment, unless the simulated network injects a fault instead."""
-        self._untaken += len(data)
+        self._window_used += len(data)
         if self.is_cut:
             return
-        if data and self._medium.meddle(self, data):
+        if data and self._network.inject_fault(self, data):
             return
-        self.fly(data, is_end=is_end, error=error)
+        self.transmit(data, is_eof=is_eof, error=error)
 
-    def fly(self, data: bytes, *, is_end: bool = False, error: OSError | None = None) -> None:
+    def transmit(self, data: bytes, *, is_eof: bool = False, error: OSError | None = None) -> None:
         """Schedule the delivery of a TCP segment to the peer, with a random network delay.
 
         It never overtakes an earlier segment.
         """
-        due = max(self._last_due, self._medium.arrival())
-        if data and self._flight and self._medium.merges():
-            last = self._flight[-1]
+        due = max(self._last_due, self._network.arrival_time())
+        if data and self._in_flight and self._network.merges():
+            last = self._in_flight[-1]
             if last.data:
-                self._flight[-1] = last._replace(data=last.data + data)
+                self._in_flight[-1] = last._replace(data=last.data + data)
                 return
         self._last_due = due
-        self._flight.append(_Segment(self._loop.time(), data, is_end, error))
-        self._loop.call_at(due, self._land, context=self.peer.context)
+        self._in_flight.append(_Segment(self._loop.time(), data, is_eof, error))
+        self._loop.call_at(due, self._deliver, context=self.peer.context)
 
     def _pump(self, taken: int) -> None:
         """Send more buffered data, now that the peer has freed ``taken`` bytes of the TCP window."""
-        self._untaken -= taken
-        if not self._outbox or self._lost:
+        self._window_used -= taken
+        if not self._write_buffer or self._lost:
             return
-        room = WINDOW_BYTES - self._untaken
+        room = WINDOW_BYTES - self._window_used
         if room > 0:
-            data = bytes(self._outbox[:room])
-            del self._outbox[:room]
-            self._launch(data)
-        if self._writing_paused and len(self._outbox) <= self._low:
+            data = bytes(self._write_buffer[:room])
+            del self._write_buffer[:room]
+            self._send(data)
+        if self._writing_paused and len(self._write_buffer) <= self._low:
             self._writing_paused = False
             self._call_protocol("resume_writing")
-        if not self._outbox:
+        if not self._write_buffer:
             if self._closing:
                 self._finish(None)
-            elif self._is_end_asked:
-                self._launch(b"", is_end=True)
+            elif self._is_eof_written:
+                self._send(b"", is_eof=True)
 
     def _call_protocol(self, verb: str) -> None:
         try:
@@ -357,41 +366,43 @@ class SimTransport(asyncio.Transport):
         if self._closing or not self._reading_paused:
             return
         self._reading_paused = False
-        self._take_soon()
+        self._receive_soon()
 
-    def _land(self) -> None:
+    def _deliver(self) -> None:
         """Deliver the oldest segment in transit to the peer."""
-        if not self._flight:  # merged into an earlier one
+        if not self._in_flight:  # merged into an earlier one
             return
-        segment = self._flight.popleft()
+        segment = self._in_flight.popleft()
         peer = self.peer
         if peer._lost:
             if segment.data and not self._lost:
-                self._medium.reset_later(self)  # the peer's kernel responds with a reset
+                self._network.reset_later(self)  # the peer's kernel responds with a reset
             return
         if segment.error is not None:
             peer.fail(segment.error)
             return
-        peer._inbox += segment.data
-        peer._is_end_seen = peer._is_end_seen or segment.is_end
-        self._medium.landed(self, len(segment.data), is_end=segment.is_end, sent_at=segment.sent_at)
-        peer._take()
+        peer._read_buffer += segment.data
+        peer._is_eof_received = peer._is_eof_received or segment.is_eof
+        self._network.report_arrival(
+            self, len(segment.data), is_eof=segment.is_eof, sent_at=segment.sent_at
+        )
+        peer._receive()
 
-    def _take_soon(self) -> None:
-        if self._inbox or (self._is_end_seen and not self._is_end_told):
-            self._soon(self._take)
+    def _receive_soon(self) -> None:
+        if self._read_buffer or (self._is_eof_received and not self._is_eof_reported):
+            self._soon(self._receive)
 
-    def _take(self) -> None:
+    def _receive(self) -> None:
         """Pass buffered bytes, or the end of the stream, to the protocol."""
-        if not self._is_made or self._reading_paused or self._closing:
+        if not self._is_connected or self._reading_paused or self._closing:
             return
-        if not self._inbox:
-            if self._is_end_seen and not self._is_end_told:
-                self._is_end_told = True
-                self._read(self._take_end)
+        if not self._read_buffer:
+            if self._is_eof_received and not self._is_eof_reported:
+                self._is_eof_reported = True
+                self._read(self._receive_eof)
             return
-        self._read(self._take_buffered if self._is_buffered else self._take_data)
-        self._take_soon()
+        self._read(self._receive_buffered if self._is_buffered else self._receive_data)
+        self._receive_soon()
 
     def _read(self, step: Callable[[], None]) -> None:
         try:
@@ -405,32 +416,32 @@ class SimTransport(asyncio.Transport):
                     "protocol": self._protocol,
                 }
             )
-            self._outbox.clear()
+            self._write_buffer.clear()
             self._closing = True
             self._finish(error)
 
-    def _take_data(self) -> None:
-        data = bytes(self._inbox[:RECEIVE_BYTES_MAX])
-        del self._inbox[:RECEIVE_BYTES_MAX]
+    def _receive_data(self) -> None:
+        data = bytes(self._read_buffer[:RECEIVE_BYTES_MAX])
+        del self._read_buffer[:RECEIVE_BYTES_MAX]
         assert isinstance(self._protocol, asyncio.Protocol)
         protocol = self._protocol
         self.peer._pump(len(data))
         protocol.data_received(data)
 
-    def _take_buffered(self) -> None:
+    def _receive_buffered(self) -> None:
         assert isinstance(self._protocol, asyncio.BufferedProtocol)
         protocol = self._protocol
         buffer = memoryview(protocol.get_buffer(-1)).cast("B")
         if not len(buffer):
             raise RuntimeError("get_buffer() returned an empty buffer")
-        count = min(len(buffer), len(self._inbox))
-        buffer[:count] = self._inbox[:count]
+        count = min(len(buffer), len(self._read_buffer))
+        buffer[:count] = self._read_buffer[:count]
         buffer.release()
-        del self._inbox[:count]
+        del self._read_buffer[:count]
         self.peer._pump(count)
         protocol.buffer_updated(count)
 
-    def _take_end(self) -> None:
+    def _receive_eof(self) -> None:
         assert isinstance(self._protocol, (asyncio.Protocol, asyncio.BufferedProtocol))
         if not self._protocol.eof_received():
             self.close()
@@ -439,10 +450,12 @@ class SimTransport(asyncio.Transport):
 # --- Hosts and servers
 
 LOCALHOST: Final = "127.0.0.1"
-HERE: contextvars.ContextVar[str] = contextvars.ContextVar("landed_sim_host", default=LOCALHOST)
+CURRENT_HOST: contextvars.ContextVar[str] = contextvars.ContextVar(
+    "landed_sim_host", default=LOCALHOST
+)
 _SELF: Final = frozenset({"", "localhost", "127.0.0.1", "::1", "0.0.0.0", "::"})
 _FIRST_PORT: Final = 49_152
-_BOTH_TOLD: Final = 0.5
+_SERVER_RESET_RATE: Final = 0.5
 """The probability that the server also notices that its response was lost."""
 
 Factory = Callable[[], asyncio.BaseProtocol]
@@ -451,11 +464,11 @@ Factory = Callable[[], asyncio.BaseProtocol]
 @contextmanager
 def on_host(name: str) -> Iterator[None]:
     """Run the block, and every task started in it, on the simulated machine called ``name``."""
-    token = HERE.set(name)
+    token = CURRENT_HOST.set(name)
     try:
         yield
     finally:
-        HERE.reset(token)
+        CURRENT_HOST.reset(token)
 
 
 def this_host() -> str:
@@ -463,7 +476,7 @@ def this_host() -> str:
 
     Outside an ``on_host`` block, this is ``127.0.0.1``.
     """
-    return HERE.get()
+    return CURRENT_HOST.get()
 
 
 class SimServer(asyncio.AbstractServer):
@@ -533,19 +546,19 @@ class SimServer(asyncio.AbstractServer):
             transport.abort()
 
     def _in_order(self) -> list[SimTransport]:
-        return sorted(self._connections, key=lambda transport: transport.there)
+        return sorted(self._connections, key=lambda transport: transport.remote)
 
-    def accept(self, dialler: SimTransport) -> None:
+    def accept(self, client: SimTransport) -> None:
         """Create the server side of a connection and attach a new protocol to it."""
         transport = SimTransport(
             self._network,
-            here=dialler.there,
-            there=dialler.here,
-            is_dialler=False,
+            local=client.remote,
+            remote=client.local,
+            is_client=False,
             context=self._context,
             on_lost=self._forget,
         )
-        transport.peer, dialler.peer = dialler, transport
+        transport.peer, client.peer = client, transport
         self._connections.add(transport)
         self._network.ends[transport] = None
         self._idle.clear()
@@ -575,8 +588,8 @@ class Network:
         self._servers: dict[HostAndPort, SimServer] = {}
         self.ends: dict[SimTransport, None] = {}
         """All open transports, in order of creation."""
-        self._dark: set[str] = set()
-        self.tells_arrivals = True
+        self._unreachable: set[str] = set()
+        self.reports_arrivals = True
         """Whether each arriving segment is reported as an event."""
         self._next_port = _FIRST_PORT
 
@@ -608,26 +621,26 @@ class Network:
             ConnectionRefusedError: No server is listening, or the fault was injected.
         """
         faults, rng = self.faults, self._rng
-        there = (_resolve(host), port)
-        here = (this_host(), self._take_port())
+        remote = (_resolve(host), port)
+        local = (this_host(), self._take_port())
         await asyncio.sleep(self._delay())
         is_unanswered = faults.unanswered > 0 and rng.random() < faults.unanswered
-        if is_unanswered or there[0] in self._dark:
-            self._tell("net.unanswered", here, there)
+        if is_unanswered or remote[0] in self._unreachable:
+            self._emit("net.unanswered", local, remote)
             await self.loop.create_future()
-        server = self._servers.get(there)
+        server = self._servers.get(remote)
         is_refused = faults.refuse > 0 and rng.random() < faults.refuse
         if server is None or not server.is_serving() or is_refused:
-            self._tell("net.refused", here, there)
+            self._emit("net.refused", local, remote)
             await asyncio.sleep(self._delay())
             raise connection_error(errno.ECONNREFUSED)
         transport = SimTransport(
             self,
-            here=here,
-            there=there,
-            is_dialler=True,
+            local=local,
+            remote=remote,
+            is_client=True,
             context=contextvars.copy_context(),
-            on_lost=self._let_go,
+            on_lost=self._forget,
         )
         self.ends[transport] = None
         server.accept(transport)
@@ -647,7 +660,7 @@ class Network:
         The two ends of a connection are notified after separate delays.
         """
         for transport in list(self.ends):
-            if transport.is_dialler and host in (transport.here[0], transport.there[0]):
+            if transport.is_client and host in (transport.local[0], transport.remote[0]):
                 self.reset_later(transport)
                 self.reset_later(transport.peer)
 
@@ -657,9 +670,9 @@ class Network:
         Unless ``is_silent`` is set, its peers' connections are reset.
         """
         if is_silent:
-            self._dark.add(host)
+            self._unreachable.add(host)
         for end in list(self.ends):
-            if end.here[0] == host:
+            if end.local[0] == host:
                 end.is_cut = True
                 if not is_silent:
                     self.reset_later(end.peer)
@@ -667,18 +680,18 @@ class Network:
         for address in [address for address in self._servers if address[0] == host]:
             self._servers[address].close()
 
-    def light(self, host: str) -> None:
+    def reconnect_host(self, host: str) -> None:
         """Make a host reachable again after a silent crash simulated by ``cut_off``.
 
         Peers that still hold a connection from before the crash receive a reset.
         """
-        if host in self._dark:
-            self._dark.discard(host)
+        if host in self._unreachable:
+            self._unreachable.discard(host)
             for end in list(self.ends):
-                if end.there[0] == host and end.peer.is_cut:
+                if end.remote[0] == host and end.peer.is_cut:
                     self.reset_later(end)
 
-    def _let_go(self, transport: SimTransport) -> None:
+    def _forget(self, transport: SimTransport) -> None:
         self.ends.pop(transport, None)
 
     def _take_port(self) -> int:
@@ -688,7 +701,7 @@ class Network:
 
     # --- Per-segment decisions
 
-    def arrival(self) -> float:
+    def arrival_time(self) -> float:
         """Return when a TCP segment sent now would arrive, if no earlier segment delays it."""
         return self.loop.time() + self._delay()
 
@@ -696,42 +709,49 @@ class Network:
         """Decide whether the next TCP segment is delivered together with the previous one."""
         return self.faults.merge > 0 and self._rng.random() < self.faults.merge
 
-    def landed(self, sender: SimTransport, count: int, *, is_end: bool, sent_at: float) -> None:
+    def report_arrival(
+        self, sender: SimTransport, count: int, *, is_eof: bool, sent_at: float
+    ) -> None:
         """Report to the simulation's ``on_event`` callback that a TCP segment was delivered."""
-        if self.tells_arrivals:
-            self._tell(
-                "net.landed", sender.here, sender.there, bytes=count, is_end=is_end, sent_at=sent_at
+        if self.reports_arrivals:
+            self._emit(
+                "net.landed",
+                sender.local,
+                sender.remote,
+                bytes=count,
+                is_eof=is_eof,
+                sent_at=sent_at,
             )
 
-    def meddle(self, sender: SimTransport, data: bytes) -> bool:
+    def inject_fault(self, sender: SimTransport, data: bytes) -> bool:
         """Inject a random network fault into the sending of ``data``, or do nothing.
 
         A fault loses, truncates or splits the data, or loses the response to it. Return ``True``
         if a fault was injected. The caller must then not send the data itself.
         """
         faults, rng = self.faults, self._rng
-        if sender.is_dialler:
+        if sender.is_client:
             if faults.lose_before and rng.random() < faults.lose_before:
                 self._break(sender, data, 0, "net.lost_before")
                 return True
             if faults.lose_after and rng.random() < faults.lose_after:
-                self._lose_answer(sender, data)
+                self._lose_response(sender, data)
                 return True
         if faults.reset and rng.random() < faults.reset:
             self._break(sender, data, rng.randint(0, len(data)), "net.reset")
             return True
         if faults.half_close and rng.random() < faults.half_close:
             count = rng.randint(0, len(data))
-            self._tell("net.half_closed", sender.here, sender.there, after=count)
+            self._emit("net.half_closed", sender.local, sender.remote, after=count)
             if count:
-                sender.fly(data[:count])
-            sender.fly(b"", is_end=True)
+                sender.transmit(data[:count])
+            sender.transmit(b"", is_eof=True)
             sender.is_cut = True
             return True
         if faults.split and len(data) > 1 and rng.random() < faults.split:
             count = rng.randint(1, len(data) - 1)
-            sender.fly(data[:count])
-            sender.fly(data[count:])
+            sender.transmit(data[:count])
+            sender.transmit(data[count:])
             return True
         return False
 
@@ -741,30 +761,30 @@ class Network:
         Either both ends get a connection reset, or the sender's later data is silently lost.
         """
         is_silent = name == "net.lost_before" and self._rng.random() < self.faults.silence
-        self._tell(name, sender.here, sender.there, after=count, silent=is_silent)
+        self._emit(name, sender.local, sender.remote, after=count, silent=is_silent)
         if count:
-            sender.fly(data[:count])
+            sender.transmit(data[:count])
         sender.is_cut = True
         if not is_silent:
-            sender.fly(b"", error=connection_error(errno.ECONNRESET))
+            sender.transmit(b"", error=connection_error(errno.ECONNRESET))
             self.reset_later(sender)
 
-    def _lose_answer(self, sender: SimTransport, data: bytes) -> None:
+    def _lose_response(self, sender: SimTransport, data: bytes) -> None:
         is_silent = self._rng.random() < self.faults.silence
-        self._tell("net.lost_after", sender.here, sender.there, silent=is_silent)
-        sender.fly(data)
+        self._emit("net.lost_after", sender.local, sender.remote, silent=is_silent)
+        sender.transmit(data)
         sender.peer.is_cut = True
         if not is_silent:
             self.reset_later(sender)
-            if self._rng.random() < _BOTH_TOLD:
-                sender.fly(b"", error=connection_error(errno.ECONNRESET))
+            if self._rng.random() < _SERVER_RESET_RATE:
+                sender.transmit(b"", error=connection_error(errno.ECONNRESET))
 
     def reset_later(self, end: SimTransport) -> None:
         """Notify a transport, after a delay, that its connection was reset."""
-        if end.there[0] in self._dark:
+        if end.remote[0] in self._unreachable:
             return
         self.loop.call_at(
-            self.arrival(), end.fail, connection_error(errno.ECONNRESET), context=end.context
+            self.arrival_time(), end.fail, connection_error(errno.ECONNRESET), context=end.context
         )
 
     def _delay(self) -> float:
@@ -776,8 +796,8 @@ class Network:
             delay += low + (high - low) * rng.random()
         return delay
 
-    def _tell(self, name: str, here: HostAndPort, there: HostAndPort, **fields: Any) -> None:
-        self._on_event(name, {"from": here, "to": there, **fields})
+    def _emit(self, name: str, local: HostAndPort, remote: HostAndPort, **fields: Any) -> None:
+        self._on_event(name, {"from": local, "to": remote, **fields})
 
 
 def _resolve(host: str | None) -> str:

@@ -73,7 +73,7 @@ class Service:
     def start(self, *command: str, **variables: str) -> None:
         environment = {
             **os.environ,
-            forked.FOR_OTHERS: "1",
+            forked.NESTED_FORKS: "1",
             "PYTHONPATH": str(Path(__file__).parents[3]),
             "DATABASE_URL": self.url,
             "LANDED_LOG_FORMAT": "json",

@@ -8,7 +8,7 @@ import sys
 from contextlib import nullcontext
 
 from tests.support import postgres
-from tests.support.compiled import share_compiled_statements
+from tests.support.statement_cache import share_compiled_statements
 from tests.system.cost.exceptions import EXCEPTIONS
 from tests.system.cost.loads import LOADS
 from tests.system.cost.measurement import FACTOR, N, compare

@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Self
 
 from tests.support import forked
-from tests.support.lines import next_line
+from tests.support.process_output import next_line
 
 READY_S = 120.0
 CLIENT_ID = "0d9e9cd1-0000-4000-8000-000000000001"

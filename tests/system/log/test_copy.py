@@ -23,7 +23,7 @@ from tests.log.conformance.suite.trial import A, B, C, EngineUnderTest, key, par
 from tests.log.storage.sqlite.logfile import opened as opened_file
 from tests.log.storage.sqlite.logfile import raw
 from tests.support import forked
-from tests.support.logs_on_postgres import LogDatabase, look_into
+from tests.support.logs_on_postgres import LogDatabase, connect_directly
 
 CLIENTS = (A, B, C)
 KEYS = [key(n) for n in range(1, 61)]
@@ -170,7 +170,7 @@ def test_a_killed_copy_leaves_no_row_and_can_be_run_again(new_log, capsys):
     asyncio.run(filled(source))
     done = forked.run([sys.executable, "-c", KILLED_BEFORE_COMMIT, source, target], timeout=120)
     assert done.returncode == -signal.SIGKILL, done.stderr
-    with look_into(target) as connection:
+    with connect_directly(target) as connection:
         for table in ("log", "log_entries", "log_heads", "log_sequences"):
             assert connection.execute(f"SELECT * FROM landed.landed_{table}").fetchall() == []
     assert copy(capsys, source, target)[0] == 0

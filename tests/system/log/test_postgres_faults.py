@@ -41,7 +41,7 @@ from landed.log.storage.postgres import PostgresEngine, open_postgres, sessions
 from tests.log.conformance.suite.trial import expect, key, part, submit_all, write
 from tests.support.commit_gate import PostgresGate
 from tests.support.faulty_proxy import FaultyProxy, Link
-from tests.support.logs_on_postgres import LogDatabase, dsn, look_into
+from tests.support.logs_on_postgres import LogDatabase, connect_directly, dsn
 
 A = write(key()).client_id
 
@@ -63,7 +63,7 @@ async def until(is_so: Callable[[], Awaitable[bool]]) -> None:
 
 
 def query_server(url: str, statement: str) -> Any:
-    with look_into(url) as connection:
+    with connect_directly(url) as connection:
         cursor = connection.execute(statement)  # type: ignore[call-overload]
         row = cursor.fetchone() if cursor.description else None
     return None if row is None else row[0]
@@ -376,7 +376,7 @@ async def test_the_postgres_log_keeps_writing_and_reading_after_a_connection_sto
 ) -> None:
     def cut(link: Link) -> None:
         if "landed_log_entries" in link.written:
-            link.is_mute, link.is_silent = True, not is_applied
+            link.drops_responses, link.is_silent = True, not is_applied
             proxy.before_commit = lambda _: None
 
     cluster, name = postgres_place.cluster, postgres_place.new_database()
@@ -445,7 +445,7 @@ async def test_an_advisory_lock_held_by_another_session_blocks_only_writes_to_it
     async with opened(url, lock_wait_s=0.3) as engine:
         await submit_request(engine, write(key(), 1))
         lock = engine._committer._lock_of(key())
-        with look_into(url) as foreign:
+        with connect_directly(url) as foreign:
             foreign.execute("SELECT pg_advisory_lock(%s)", (lock,))
             joined = Write(A, (part(key(), 2), part(key(3), 1)))
             responses = await submit_all(engine, [write(key(), 2), write(key(2), 1), joined])

@@ -20,7 +20,7 @@ from landed.log.storage.postgres import PostgresEngine, open_postgres
 from landed.log.storage.postgres.schema import MARGIN, ORDINAL_BITS
 from tests.log.conformance.suite.trial import expect, key, write
 from tests.support.commit_gate import PostgresGate
-from tests.support.logs_on_postgres import LogDatabase, dsn, look_into
+from tests.support.logs_on_postgres import LogDatabase, connect_directly, dsn
 from tests.support.postgres import Cluster, cluster
 
 PATIENT = replace(Limits(), commit_wait_s=90.0, feed_poll_s=0.01)
@@ -47,7 +47,7 @@ async def until(is_so: Callable[[], Awaitable[bool]]) -> None:
 
 def open_writers(url: str) -> int:
     """How many transactions of engines have an id and are not over."""
-    with look_into(url) as connection:
+    with connect_directly(url) as connection:
         row = connection.execute(
             "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() "
             "AND backend_xid IS NOT NULL"
@@ -159,7 +159,7 @@ async def test_after_a_standby_promotion_new_feed_positions_exceed_all_earlier_o
         await submit_request(engine, write(key(), 1))
         (first,) = await fed(engine, 0)
         identity = engine.identity
-        with look_into(url) as connection:
+        with connect_directly(url) as connection:
             connection.execute("UPDATE landed.landed_log SET timeline = 'another'")
         assert isinstance(await submit_request(engine, write(key(), 2)), Busy)
         assert await submit_request(engine, write(key(), 2)) == Appended((2,))

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from landed.log.protocol.codec import decode_events
-from tests.support.logs_on_postgres import LogDatabase, look_into
+from tests.support.logs_on_postgres import LogDatabase, connect_directly
 from tests.system.log import engine_child as child
 from tests.system.log.test_engine_kill import Knowledge, load_and_kill
 
@@ -31,7 +31,7 @@ _OPEN = (
 
 def check(url: str, known: Knowledge) -> None:
     """Everything that was promised, against the rows."""
-    with look_into(url) as connection:
+    with connect_directly(url) as connection:
         while connection.execute(_OPEN).fetchone() != (0,):
             pass  # the server still finishes what the dead process had sent
         entries = connection.execute(_ENTRIES).fetchall()

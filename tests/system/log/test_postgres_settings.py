@@ -17,7 +17,7 @@ from landed.log.storage.postgres.commit import BEGIN, DEAD, LOAD, LOCK, SETTINGS
 from landed.log.storage.postgres.sessions import BoundStatement, Statement, StatementPipeline
 from tests.log.conformance.suite.trial import expect, key, write
 from tests.log.projections.test_interface import CLIENT, met, step
-from tests.support.logs_on_postgres import LogDatabase, look_into
+from tests.support.logs_on_postgres import LogDatabase, connect_directly
 from tests.system.log.test_postgres_faults import opened, query_server, role
 
 COMPILED_FROM = 100_000
@@ -40,7 +40,7 @@ async def test_a_postgres_log_write_runs_with_jit_compilation_turned_off(
         )
         assert await submit_request(engine, write(key(), 1)) == Appended((1,))
     assert query_server(url, "SELECT jit FROM landed.seen") == "off"
-    with look_into(url) as connection:
+    with connect_directly(url) as connection:
         pipeline = StatementPipeline(connection, prepares=False)
         pipeline.run(
             [BoundStatement(BEGIN), BoundStatement(SETTINGS, (b"1s", b"1s", b"1s", b"on"))]

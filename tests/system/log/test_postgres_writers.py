@@ -19,8 +19,8 @@ from landed.log.limits import Limits
 from landed.log.model import FeedKind, FeedPage, FeedRead, Page, Read
 from landed.log.storage.interface import submit_request
 from landed.log.storage.postgres import PostgresEngine, open_postgres
-from tests.support.lines import next_line
-from tests.support.logs_on_postgres import LogDatabase, dsn, look_into
+from tests.support.logs_on_postgres import LogDatabase, connect_directly, dsn
+from tests.support.process_output import next_line
 from tests.system.log.postgres_writers import key
 
 PROCESSES = 3
@@ -123,7 +123,7 @@ async def test_concurrent_two_aggregate_writes_from_several_processes_never_dead
             "the feed agrees with every aggregate's versions"
         )
     await engine.close()
-    with look_into(url) as connection:
+    with connect_directly(url) as connection:
         row = connection.execute(
             "SELECT deadlocks FROM pg_stat_database WHERE datname = current_database()"
         ).fetchone()

@@ -22,7 +22,7 @@ from landed.log.storage.sqlite import connections
 from landed.log.storage.sqlite.file import LogFile
 from tests.aggregates.shop import Shop, issue, move
 from tests.support import forked
-from tests.support.lines import kill_with_children, next_line
+from tests.support.process_output import kill_with_children, next_line
 
 
 class Peer:

@@ -176,13 +176,13 @@ class SimulatedReplica:
             task.cancel()
         if tasks:
             await asyncio.wait(tasks)
-        await self._behind.end()
+        await self._behind.cancel()
         sim_loop().network.reset_host(self.name)
         await self._pool.close()
 
     async def settle(self) -> None:
         """Return once everything is delivered that was sent behind its back."""
-        await self._behind.settle()
+        await self._behind.drain()
 
     async def close(self) -> None:
         """End it in good order."""

@@ -15,19 +15,19 @@ from sqlalchemy.util import LRUCache
 _STATEMENTS_MAX = 5_000
 
 
-class Compiled(LRUCache[Any, Any]):
+class SharedStatementCache(LRUCache[Any, Any]):
     """Engines whose dialects write alike find each other's statements."""
 
     def get(self, key: Any, default: Any = None) -> Any:
-        return super().get(_of_any_engine(key), default)
+        return super().get(_shared_key(key), default)
 
     def __setitem__(self, key: Any, value: Any) -> None:
-        super().__setitem__(_of_any_engine(key), value)
+        super().__setitem__(_shared_key(key), value)
 
 
-def _of_any_engine(key: tuple[Any, ...]) -> tuple[Any, ...]:
+def _shared_key(key: tuple[Any, ...]) -> tuple[Any, ...]:
     dialect: Dialect = key[0]
-    writes_as = (
+    dialect_key = (
         type(dialect),
         dialect.paramstyle,
         "quote_schema" in vars(dialect.identifier_preparer),  # after use_main_schema
@@ -35,16 +35,16 @@ def _of_any_engine(key: tuple[Any, ...]) -> tuple[Any, ...]:
         getattr(dialect, "_json_serializer", None),
         getattr(dialect, "_json_deserializer", None),
     )
-    return (writes_as, *key[1:])
+    return (dialect_key, *key[1:])
 
 
 def share_compiled_statements() -> None:
     """Have every engine that is made from now on use one store."""
-    shared = Compiled(_STATEMENTS_MAX)
-    make = Engine.__init__
+    shared = SharedStatementCache(_STATEMENTS_MAX)
+    original_init = Engine.__init__
 
     # create_engine passes only the options that it finds among the positional parameters' names.
-    def make_sharing(
+    def init_with_shared_cache(
         self: Engine,
         pool: Any,
         dialect: Any,
@@ -53,7 +53,9 @@ def share_compiled_statements() -> None:
         execution_options: Any = None,
         **options: Any,
     ) -> None:
-        make(self, pool, dialect, url, echo=echo, execution_options=execution_options, **options)
+        original_init(
+            self, pool, dialect, url, echo=echo, execution_options=execution_options, **options
+        )
         self._compiled_cache = shared
 
-    Engine.__init__ = make_sharing  # type: ignore[method-assign]
+    Engine.__init__ = init_with_shared_cache  # type: ignore[method-assign]

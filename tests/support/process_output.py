@@ -16,10 +16,10 @@ OUTPUT_WITHIN_S = 120.0
 def next_line(process: subprocess.Popen[Any], *, within_s: float = OUTPUT_WITHIN_S) -> Any:
     """The next line of its standard output; empty if it ended. One that keeps silent is killed."""
     assert process.stdout is not None
-    kept_silent = threading.Event()
+    timed_out = threading.Event()
 
     def give_up() -> None:
-        kept_silent.set()
+        timed_out.set()
         kill_with_children(process)
 
     timer = threading.Timer(within_s, give_up)
@@ -28,7 +28,7 @@ def next_line(process: subprocess.Popen[Any], *, within_s: float = OUTPUT_WITHIN
         line = process.stdout.readline()
     finally:
         timer.cancel()
-    assert not kept_silent.is_set(), f"{process.args!r} said nothing for {within_s:.0f} s"
+    assert not timed_out.is_set(), f"{process.args!r} said nothing for {within_s:.0f} s"
     return line
 
 
