@@ -6,7 +6,7 @@ import asyncio
 import random
 from collections.abc import AsyncIterator, Callable, Iterable, Mapping, Sequence
 from contextlib import aclosing, asynccontextmanager
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from typing import Any
 from uuid import UUID
 
@@ -52,7 +52,6 @@ class Acme:
     collect: Effect[Any]
     hosts: HostLimiter
     policy: OrderPolicy | None
-    log_events: list[tuple[str, Mapping[str, object]]] = field(default_factory=list)
 
     @property
     def executor(self) -> Executor:
@@ -159,10 +158,8 @@ async def acme(
     on_event: Callable[[str, Mapping[str, object]], None] | None = None,
 ) -> AsyncIterator[Acme]:
     """Start an application whose effects call ``fake_api`` over HTTP, unless ``send`` replaces the attempt."""
-    log_events: list[tuple[str, Mapping[str, object]]] = []
 
     def _on_event(name: str, fields: Mapping[str, object]) -> None:
-        log_events.append((name, fields))
         if on_event is not None:
             on_event(name, fields)
 
@@ -197,7 +194,7 @@ async def acme(
             worker_settings=worker_settings,
             on_event=_on_event,
         )
-        yield Acme(db, worker_context, contract, collect, hosts, policy, log_events)
+        yield Acme(db, worker_context, contract, collect, hosts, policy)
 
 
 @dataclass(frozen=True)
