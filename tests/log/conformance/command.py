@@ -12,7 +12,7 @@ from landed._internal.errors import ConfigurationError
 
 if TYPE_CHECKING:
     from tests.log.conformance.suite import Requirement
-    from tests.log.conformance.suite.running import MakeLog, Result
+    from tests.log.conformance.suite.runner import MakeLog, Result
 
 _T = TypeVar("_T")
 
@@ -45,7 +45,7 @@ def conform(
     Example: python -m tests.log.conformance --database postgresql://app@db/scratch
     """
     from tests.log.conformance.suite import all_requirements
-    from tests.log.conformance.suite.running import in_memory, on_sqlite, run_all
+    from tests.log.conformance.suite.runner import in_memory, on_sqlite, run_all
 
     chosen = [each for each in all_requirements() if only in each.sentence]
     if not chosen:
@@ -98,7 +98,7 @@ def _log_on(database: str) -> MakeLog:
 
     dsn = parse_dsn(database, own=("accept_data_loss", "prepare"))
     # Imported only now: it needs the driver, and parsing has just checked for that.
-    from tests.log.conformance.suite.running import on_postgres
+    from tests.log.conformance.suite.runner import on_postgres
 
     return on_postgres(dsn)
 

@@ -9,7 +9,7 @@ import pytest
 from tests.log.conformance.__main__ import main
 from tests.log.conformance.command import MEMORY, POSTGRES, SQLITE, page
 from tests.log.conformance.suite import all_requirements, registry
-from tests.log.conformance.suite.running import Result
+from tests.log.conformance.suite.runner import Result
 
 PAGE = Path(__file__).parents[3] / "docs/development/conformance.md"
 

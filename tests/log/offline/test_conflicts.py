@@ -9,7 +9,7 @@ from pathlib import Path
 from uuid import UUID
 
 from landed.log.model import Event
-from tests.log.commands.scenarios.faulty import LoseResponse
+from tests.log.commands.scenarios.faulty_log import LoseResponse
 from tests.log.offline.devices import Device, landed, world
 
 SPEC = importlib.util.spec_from_file_location(

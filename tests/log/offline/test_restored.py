@@ -11,7 +11,7 @@ from landed.log.model import ANY, Event, Trim, Write
 from landed.log.offline.models import ConfirmedRun, QueuedEvent, Recovered, Run
 from landed.log.offline.sender import Contradiction, NotVisible, Regressed, classify_taken
 from landed.log.offline.sequences import Sequence, SequencedWriter
-from tests.log.commands.scenarios.faulty import LoseRequest, LoseResponse
+from tests.log.commands.scenarios.faulty_log import LoseRequest, LoseResponse
 from tests.log.offline.devices import CLIENT, NOTES, OTHERS, Device, landed, world
 
 

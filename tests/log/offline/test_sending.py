@@ -17,7 +17,13 @@ from landed.log.errors import (
 )
 from landed.log.model import ANY, Delete, DeletePart
 from landed.log.offline.models import Blocked, QueueLimits, SendingFaultError
-from tests.log.commands.scenarios.faulty import DelayApply, LoseRequest, LoseResponse, Pass, Respond
+from tests.log.commands.scenarios.faulty_log import (
+    DelayApply,
+    LoseRequest,
+    LoseResponse,
+    Pass,
+    Respond,
+)
 from tests.log.offline.devices import CLIENT, NOTES, OTHERS, landed, world
 from tests.support.simulated import sim_loop
 

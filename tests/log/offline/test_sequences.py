@@ -10,7 +10,7 @@ from landed.log import Sequence, SequencedWriter, assert_restart_stable
 from landed.log.errors import SequenceTakenError
 from landed.log.model import ANY, Event, Write
 from landed.log.offline.models import SequenceOrderError
-from tests.log.commands.scenarios.faulty import LoseResponse
+from tests.log.commands.scenarios.faulty_log import LoseResponse
 from tests.log.offline.devices import CLIENT, NOTES, landed, world
 
 VALUES = ("a", "b", "c")

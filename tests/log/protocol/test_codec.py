@@ -14,7 +14,7 @@ from landed.log.model import Event, Part, Write
 from landed.log.protocol import codec
 from landed.log.protocol.fields import VALUES_MAX, MalformedBodyError
 from landed.log.protocol.messages import Operation, frame
-from tests.log.protocol import loose
+from tests.log.protocol import msgpack_variants
 from tests.log.protocol.strategies import any_request, any_success, correlations
 from tests.log.protocol.vectors import successes
 from tests.support.log_server import HEADER, Received, encode_response, take_request
@@ -56,8 +56,8 @@ def test_every_successful_log_response_is_unchanged_after_encoding_and_decoding(
 @given(st.sampled_from(BODIES), st.data())
 def test_every_alternative_encoding_of_a_log_message_decodes_to_the_same_value(known, data):
     operation, body = known
-    tree = loose.parse(body)
-    written = loose.write(tree, lambda forms: data.draw(st.sampled_from(forms)))
+    tree = msgpack_variants.parse(body)
+    written = msgpack_variants.write(tree, lambda forms: data.draw(st.sampled_from(forms)))
     trailing = data.draw(st.binary(max_size=3))
     decode = codec.decode_response
     assert decode(operation, written + trailing) == decode(operation, body)

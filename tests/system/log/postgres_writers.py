@@ -19,7 +19,7 @@ from landed.log.ids import AggregateKey, ClientId
 from landed.log.limits import Limits
 from landed.log.model import Appended, Event, LogResponse, Part, Write
 from landed.log.storage.postgres import open_postgres
-from tests.log.conformance.suite.trial import submit_all
+from tests.log.conformance.suite.harness import submit_all
 from tests.support.logs_on_postgres import dsn
 
 

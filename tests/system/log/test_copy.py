@@ -19,7 +19,7 @@ from landed.log.factory import open_engine
 from landed.log.ids import AggregateKey, ClientId, UserId
 from landed.log.limits import Limits
 from landed.log.model import Details, GetDetails, SequenceTaken, Write
-from tests.log.conformance.suite.trial import A, B, C, EngineUnderTest, key, part, write
+from tests.log.conformance.suite.harness import A, B, C, EngineUnderTest, key, part, write
 from tests.log.storage.sqlite.logfile import opened as opened_file
 from tests.log.storage.sqlite.logfile import raw
 from tests.support import forked

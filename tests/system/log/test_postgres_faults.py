@@ -38,7 +38,7 @@ from landed.log.model import (
 from landed.log.postgres import settings as checks
 from landed.log.storage.interface import submit_request
 from landed.log.storage.postgres import PostgresEngine, open_postgres, sessions
-from tests.log.conformance.suite.trial import expect, key, part, submit_all, write
+from tests.log.conformance.suite.harness import expect, key, part, submit_all, write
 from tests.support.commit_gate import PostgresGate
 from tests.support.faulty_proxy import FaultyProxy, Link
 from tests.support.logs_on_postgres import LogDatabase, connect_directly, dsn

@@ -18,7 +18,7 @@ from landed.log.model import Appended, Busy, FeedEntry, FeedPage, FeedRead, Sequ
 from landed.log.storage.interface import submit_request
 from landed.log.storage.postgres import PostgresEngine, open_postgres
 from landed.log.storage.postgres.schema import MARGIN, ORDINAL_BITS
-from tests.log.conformance.suite.trial import expect, key, write
+from tests.log.conformance.suite.harness import expect, key, write
 from tests.support.commit_gate import PostgresGate
 from tests.support.logs_on_postgres import LogDatabase, connect_directly, dsn
 from tests.support.postgres import Cluster, cluster

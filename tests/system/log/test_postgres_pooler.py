@@ -35,7 +35,7 @@ from landed.log.limits import Limits
 from landed.log.model import Appended, Busy, FeedPage, FeedRead, Read
 from landed.log.storage.interface import submit_request
 from landed.log.storage.postgres import open_postgres
-from tests.log.conformance.suite.trial import expect, key, submit_all, write
+from tests.log.conformance.suite.harness import expect, key, submit_all, write
 from tests.support.keyed import run_keyed
 from tests.support.logs_on_postgres import LogDatabase, dsn
 from tests.support.postgres import NOBODY

@@ -15,7 +15,7 @@ from landed.log.model import Appended, FeedPage, FeedRead, NotLoaded, Page, Read
 from landed.log.storage.interface import submit_request
 from landed.log.storage.postgres.commit import BEGIN, DEAD, LOAD, LOCK, SETTINGS, TRY_LOCK, WRITE
 from landed.log.storage.postgres.sessions import BoundStatement, Statement, StatementPipeline
-from tests.log.conformance.suite.trial import expect, key, write
+from tests.log.conformance.suite.harness import expect, key, write
 from tests.log.projections.test_interface import CLIENT, met, step
 from tests.support.logs_on_postgres import LogDatabase, connect_directly
 from tests.system.log.test_postgres_faults import opened, query_server, role

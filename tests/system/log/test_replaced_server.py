@@ -10,7 +10,7 @@ import pytest
 
 from landed import LandedError
 from landed.log import BusyError, FeedRead, connect
-from tests.log.conformance.suite.trial import key, write
+from tests.log.conformance.suite.harness import key, write
 from tests.support import postgres
 from tests.system.log.test_postgres_pooler import PGBOUNCER, pooler
 

@@ -7,7 +7,7 @@ import pytest
 from landed.log import RetryPolicy
 from landed.log.commands.models import Applied, ResponseSource, Unavailable, Unresolved
 from landed.log.errors import BusyError, ConnectFailedError, ReadTimeoutError
-from tests.log.commands.scenarios.faulty import DelayApply, LoseRequest, LoseResponse, Respond
+from tests.log.commands.scenarios.faulty_log import DelayApply, LoseRequest, LoseResponse, Respond
 from tests.log.commands.scenarios.fleet import X, done, fleet, key, until
 from tests.support.commit_gate import SqliteGate
 

@@ -16,7 +16,7 @@ from landed.log.commands.models import (
 )
 from landed.log.errors import BusyError, VersionConflictError
 from landed.log.ids import EventId
-from tests.log.commands.scenarios.faulty import DelayApply, Respond
+from tests.log.commands.scenarios.faulty_log import DelayApply, Respond
 from tests.log.commands.scenarios.fleet import X, done, fleet, key, until
 from tests.support.commit_gate import SqliteGate
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from landed.log.commands.models import ResponseSource
 from landed.log.errors import SequenceInFlightError, SequenceTakenError
-from tests.log.commands.scenarios.faulty import Respond
+from tests.log.commands.scenarios.faulty_log import Respond
 from tests.log.commands.scenarios.fleet import X, done, fleet, key
 
 IN_FLIGHT = SequenceInFlightError(highest_seq=2, attempted_seq=2)

@@ -14,7 +14,7 @@ from landed.log import CommandRejected
 from landed.log.commands.models import ResponseSource, StateAt, Unavailable
 from landed.log.errors import ConnectFailedError
 from landed.log.model import Read
-from tests.log.commands.scenarios.faulty import Pause
+from tests.log.commands.scenarios.faulty_log import Pause
 from tests.log.commands.scenarios.fleet import Fleet, Replica, X, Y, done, fleet, key
 
 pytestmark = pytest.mark.parametrize(

@@ -16,7 +16,7 @@ from landed.log.errors import (
     SequenceTakenError,
     VersionConflictError,
 )
-from tests.log.commands.scenarios.faulty import DelayApply, LoseRequest, Pass, Respond
+from tests.log.commands.scenarios.faulty_log import DelayApply, LoseRequest, Pass, Respond
 from tests.log.commands.scenarios.fleet import X, Y, done, fleet, key
 
 BACKED = Withdrawal(X, 30, guarantor=Y)

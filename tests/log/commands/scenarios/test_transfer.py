@@ -12,7 +12,7 @@ from landed.log.commands.models import (
 )
 from landed.log.errors import AggregateMissingError, SequenceTakenError
 from landed.log.limits import Limits
-from tests.log.commands.scenarios.faulty import Pass, Respond
+from tests.log.commands.scenarios.faulty_log import Pass, Respond
 from tests.log.commands.scenarios.fleet import X, Y, done, fleet, key
 
 TAKEN = SequenceTakenError(highest_seq=2, attempted_seq=2)

@@ -11,7 +11,7 @@ from landed.log.commands.models import (
     Unresolved,
 )
 from landed.log.errors import SequenceTakenError
-from tests.log.commands.scenarios.faulty import LandAt, Respond
+from tests.log.commands.scenarios.faulty_log import LandAt, Respond
 from tests.log.commands.scenarios.fleet import Fleet, Replica, X, done, fleet, key
 from tests.log.commands.scenarios.snapshots import SnapshotAccounts, take_snapshot
 

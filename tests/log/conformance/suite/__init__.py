@@ -3,13 +3,13 @@
 Start with registry.py; trial.py is the harness.
 """
 
+from tests.log.conformance.suite.harness import EngineUnderTest, Opener
 from tests.log.conformance.suite.registry import (
     EngineControl,
     Requirement,
     all_requirements,
     requirement,
 )
-from tests.log.conformance.suite.trial import EngineUnderTest, Opener
 
 __all__ = [
     "EngineControl",

@@ -17,8 +17,7 @@ from landed.log.model import (
     VersionConflict,
     Write,
 )
-from tests.log.conformance.suite.registry import EngineControl, requirement
-from tests.log.conformance.suite.trial import (
+from tests.log.conformance.suite.harness import (
     A,
     EngineUnderTest,
     count,
@@ -28,6 +27,7 @@ from tests.log.conformance.suite.trial import (
     part,
     write,
 )
+from tests.log.conformance.suite.registry import EngineControl, requirement
 
 HERE = key(1)
 THERE = key(2)

@@ -9,23 +9,23 @@ from enum import Enum
 from typing import TYPE_CHECKING, Final
 
 if TYPE_CHECKING:
-    from tests.log.conformance.suite.trial import EngineUnderTest
+    from tests.log.conformance.suite.harness import EngineUnderTest
 
 RequirementCheck = Callable[["EngineUnderTest"], Awaitable[None]]
 
 _CHAPTERS: Final = (
-    "appending",
-    "guarding",
-    "sequencing",
+    "appends",
+    "preconditions",
+    "client_sequences",
     "sequence_retention",
     "multi_aggregate_writes",
-    "reading",
-    "filtering",
-    "trimming",
-    "deleting",
-    "failing",
-    "feeding",
-    "reported",
+    "reads",
+    "filters",
+    "trims",
+    "deletes",
+    "failures",
+    "feed",
+    "known_pitfalls",
 )
 
 

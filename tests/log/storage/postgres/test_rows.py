@@ -18,7 +18,7 @@ from landed.log.storage.postgres.schema import (
     decode_entry,
     decode_head,
 )
-from tests.log.conformance.suite.trial import key
+from tests.log.conformance.suite.harness import key
 
 CLIENT, USER = UUID(int=7), UUID(int=8)
 

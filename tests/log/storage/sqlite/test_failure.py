@@ -17,7 +17,7 @@ from landed.log.limits import Limits
 from landed.log.model import ANY, Appended, NotLoaded, Page, Part, Read, Unknown, Write
 from landed.log.storage.interface import submit_request
 from landed.log.storage.sqlite import open_sqlite
-from tests.log.conformance.suite.trial import submit_all
+from tests.log.conformance.suite.harness import submit_all
 from tests.log.storage.sqlite.logfile import A, LogFile, event, key, opened, raw
 from tests.support import forked
 from tests.support.log_file_audit import audit

@@ -26,7 +26,7 @@ from landed.log.storage.sqlite import locks
 from landed.log.storage.sqlite.file import raise_restore_epoch
 from landed.log.storage.sqlite.locks import lock_for_writing
 from tests.aggregates.shop import Shop, issue, redeem
-from tests.log.conformance.suite.trial import key, write
+from tests.log.conformance.suite.harness import key, write
 from tests.log.storage.sqlite import peer
 from tests.log.storage.sqlite.logfile import raw
 from tests.support.log_file_audit import audit

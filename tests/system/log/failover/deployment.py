@@ -12,7 +12,7 @@ from uuid import UUID
 from demo.banking.domain import BankOrder, Deposit, Transfer, Withdrawal
 from tests.simulation.fleet.history import CallerRequest
 from tests.system.log.accounts_process import CLIENT_ID, Process
-from tests.system.log.failover.recorded import Recorder
+from tests.system.log.failover.recorder import Recorder
 
 WINDOW_S: Final = 900.0
 """Longer than any test, so that no stored response can have expired."""

@@ -24,7 +24,7 @@ from landed._internal.errors import OutcomeUnknownError
 from landed.log import CommandRejected
 from landed.log.commands.models import KeyReused
 from landed.log.model import Read
-from tests.log.conformance.suite.trial import key, write
+from tests.log.conformance.suite.harness import key, write
 from tests.simulation.fleet.history import RecordedCall
 from tests.system.log.accounts_process import Process
 from tests.system.log.failover import rows
@@ -36,7 +36,7 @@ from tests.system.log.failover.deployment import (
     Deployment,
     Load,
 )
-from tests.system.log.failover.recorded import Recorder, add_summary
+from tests.system.log.failover.recorder import Recorder, add_summary
 from tests.system.log.failover.servers import Pair, ground
 
 FEW = 12

@@ -11,7 +11,7 @@ from landed import Key
 from landed.log import Read, connect
 from tests.aggregates.shop import issue
 from tests.aggregates.test_renames import Release
-from tests.log.conformance.suite.trial import key, write
+from tests.log.conformance.suite.harness import key, write
 from tests.system.log.failover.servers import Server, ground
 from tests.system.log.failover.test_failover import pair_of
 

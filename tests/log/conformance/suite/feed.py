@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from landed.log.model import FeedKind, FeedPage, FeedRead, Unknown, Write
+from tests.log.conformance.suite.harness import A, EngineUnderTest, delete, expect, key, part, write
 from tests.log.conformance.suite.registry import EngineControl, requirement
-from tests.log.conformance.suite.trial import A, EngineUnderTest, delete, expect, key, part, write
 
 
 @requirement(controls=(EngineControl.RESTART,))

@@ -14,8 +14,8 @@ from landed.log.model import (
     VersionConflict,
     Write,
 )
+from tests.log.conformance.suite.harness import A, EngineUnderTest, count, key, part, write
 from tests.log.conformance.suite.registry import EngineControl, requirement
-from tests.log.conformance.suite.trial import A, EngineUnderTest, count, key, part, write
 
 
 def _with_id(write: Write, n: int) -> Write:

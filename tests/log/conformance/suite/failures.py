@@ -15,8 +15,8 @@ from landed.log.model import (
     Unknown,
     VersionConflict,
 )
+from tests.log.conformance.suite.harness import EngineUnderTest, expect, key, write
 from tests.log.conformance.suite.registry import EngineControl, requirement
-from tests.log.conformance.suite.trial import EngineUnderTest, expect, key, write
 
 
 @requirement(controls=(EngineControl.HOLD, EngineControl.FAIL, EngineControl.RESTART))

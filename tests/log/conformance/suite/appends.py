@@ -25,8 +25,7 @@ from landed.log.model import (
     TooLarge,
     Write,
 )
-from tests.log.conformance.suite.registry import requirement
-from tests.log.conformance.suite.trial import (
+from tests.log.conformance.suite.harness import (
     A,
     B,
     EngineUnderTest,
@@ -37,6 +36,7 @@ from tests.log.conformance.suite.trial import (
     part,
     write,
 )
+from tests.log.conformance.suite.registry import requirement
 
 
 @requirement()

@@ -14,8 +14,8 @@ from landed._internal.clock import SystemClock
 from landed._internal.errors import ConfigurationError
 from landed.log.limits import Limits, with_settings
 from landed.log.storage.interface import Engine
+from tests.log.conformance.suite.harness import EngineUnderTest, Opener
 from tests.log.conformance.suite.registry import Requirement
-from tests.log.conformance.suite.trial import EngineUnderTest, Opener
 
 if TYPE_CHECKING:
     from landed.log.postgres.dsn import Dsn

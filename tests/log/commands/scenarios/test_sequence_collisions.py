@@ -9,7 +9,7 @@ from landed.log.errors import (
     ReadTimeoutError,
     SequenceTakenError,
 )
-from tests.log.commands.scenarios.faulty import LoseResponse, Pass, Respond
+from tests.log.commands.scenarios.faulty_log import LoseResponse, Pass, Respond
 from tests.log.commands.scenarios.fleet import Fleet, Replica, X, done, fleet, key
 
 TAKEN = SequenceTakenError(highest_seq=2, attempted_seq=2)

@@ -11,8 +11,17 @@ from landed.log.model import (
     VersionConflict,
     Write,
 )
+from tests.log.conformance.suite.harness import (
+    A,
+    B,
+    EngineUnderTest,
+    count,
+    expect,
+    key,
+    part,
+    write,
+)
 from tests.log.conformance.suite.registry import EngineControl, requirement
-from tests.log.conformance.suite.trial import A, B, EngineUnderTest, count, expect, key, part, write
 
 
 @requirement()

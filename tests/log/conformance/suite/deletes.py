@@ -19,8 +19,8 @@ from landed.log.model import (
     VersionConflict,
     Write,
 )
+from tests.log.conformance.suite.harness import A, EngineUnderTest, delete, expect, key, part, write
 from tests.log.conformance.suite.registry import EngineControl, requirement
-from tests.log.conformance.suite.trial import A, EngineUnderTest, delete, expect, key, part, write
 
 
 async def _fill(trial: EngineUnderTest, count: int) -> None:

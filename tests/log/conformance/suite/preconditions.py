@@ -21,8 +21,7 @@ from landed.log.model import (
     VersionConflict,
     Write,
 )
-from tests.log.conformance.suite.registry import EngineControl, requirement
-from tests.log.conformance.suite.trial import (
+from tests.log.conformance.suite.harness import (
     A,
     B,
     EngineUnderTest,
@@ -33,6 +32,7 @@ from tests.log.conformance.suite.trial import (
     part,
     write,
 )
+from tests.log.conformance.suite.registry import EngineControl, requirement
 
 
 @requirement()

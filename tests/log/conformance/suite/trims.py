@@ -16,8 +16,8 @@ from landed.log.model import (
     Unknown,
     VersionConflict,
 )
+from tests.log.conformance.suite.harness import A, B, EngineUnderTest, delete, expect, key, write
 from tests.log.conformance.suite.registry import EngineControl, requirement
-from tests.log.conformance.suite.trial import A, B, EngineUnderTest, delete, expect, key, write
 
 
 async def _ten(trial: EngineUnderTest) -> None:

@@ -18,8 +18,8 @@ from landed.log.model import (
     ReadFilters,
     Trim,
 )
+from tests.log.conformance.suite.harness import A, B, EngineUnderTest, delete, expect, key, write
 from tests.log.conformance.suite.registry import EngineControl, requirement
-from tests.log.conformance.suite.trial import A, B, EngineUnderTest, delete, expect, key, write
 
 
 def _range(low: int, high: int | None = None) -> Read:

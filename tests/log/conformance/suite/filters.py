@@ -6,8 +6,8 @@ from uuid import UUID
 
 from landed.log.ids import UserId
 from landed.log.model import ANY, Batch, Event, Part, ReadFilters, Write
+from tests.log.conformance.suite.harness import A, B, C, EngineUnderTest, key, part, write
 from tests.log.conformance.suite.registry import requirement
-from tests.log.conformance.suite.trial import A, B, C, EngineUnderTest, key, part, write
 
 
 def _numbers(batches: list[Batch]) -> list[tuple[int, list[int]]]:
