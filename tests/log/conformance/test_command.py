@@ -38,7 +38,7 @@ def test_conform_prints_a_failed_requirement_with_its_source_location(capsys, mo
         assert trial.engine.position > 0, "nothing was written"
 
     name = "successive_writes_get_consecutive_versions"
-    wrong = registry.Requirement(name, frozenset(), {}, broken)
+    wrong = registry.Requirement(name, {}, broken)
     monkeypatch.setattr(registry, "_requirements", {**requirements, name: wrong})
     code, out, _ = run(capsys, "--only", "successive writes get consecutive versions")
     assert code == 1

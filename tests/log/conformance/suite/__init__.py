@@ -5,14 +5,12 @@ Start with registry.py; trial.py is the harness.
 
 from tests.log.conformance.suite.harness import EngineUnderTest, Opener
 from tests.log.conformance.suite.registry import (
-    EngineControl,
     Requirement,
     all_requirements,
     requirement,
 )
 
 __all__ = [
-    "EngineControl",
     "EngineUnderTest",
     "Opener",
     "Requirement",

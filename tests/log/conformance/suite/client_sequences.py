@@ -21,7 +21,7 @@ from tests.log.conformance.suite.harness import (
     part,
     write,
 )
-from tests.log.conformance.suite.registry import EngineControl, requirement
+from tests.log.conformance.suite.registry import requirement
 
 
 @requirement()
@@ -97,7 +97,7 @@ async def only_one_of_concurrent_writes_with_the_same_client_sequence_succeeds(
     assert await trial.written(key()) == [(A, 1)]
 
 
-@requirement(controls=(EngineControl.HOLD,))
+@requirement()
 async def a_duplicate_of_a_pending_write_is_reported_as_in_flight_instead_of_committed(
     trial: EngineUnderTest,
 ) -> None:
@@ -110,7 +110,7 @@ async def a_duplicate_of_a_pending_write_is_reported_as_in_flight_instead_of_com
     assert await trial.ask(write(key(), 5)) == SequenceTaken(key(), 5, 5)
 
 
-@requirement(controls=(EngineControl.HOLD,))
+@requirement()
 async def a_client_may_pipeline_writes_with_increasing_client_sequences(
     trial: EngineUnderTest,
 ) -> None:
@@ -121,7 +121,7 @@ async def a_client_may_pipeline_writes_with_increasing_client_sequences(
     assert await trial.written(key()) == [(A, 5), (A, 6), (A, 7)]
 
 
-@requirement(controls=(EngineControl.HOLD,))
+@requirement()
 async def a_resend_after_a_lost_response_is_not_duplicated(trial: EngineUnderTest) -> None:
     trial.hold()
     trial.ask(write(key(), 1)).cancel()
@@ -157,7 +157,7 @@ async def client_sequence_zero_may_repeat_until_a_higher_one_commits(
     assert await trial.ask(write(key(), 0)) == SequenceTaken(key(), 1, 0)
 
 
-@requirement(controls=(EngineControl.HOLD,))
+@requirement()
 async def client_sequence_zero_is_rejected_while_the_same_client_has_a_pending_write(
     trial: EngineUnderTest,
 ) -> None:
@@ -172,7 +172,7 @@ async def client_sequence_zero_is_rejected_while_the_same_client_has_a_pending_w
     assert await trial.land(write(key(), 0)) == 3
 
 
-@requirement(controls=(EngineControl.HOLD,))
+@requirement()
 async def an_old_client_sequence_is_reported_as_in_flight_while_a_newer_one_is_pending(
     trial: EngineUnderTest,
 ) -> None:
@@ -186,7 +186,7 @@ async def an_old_client_sequence_is_reported_as_in_flight_while_a_newer_one_is_p
     assert await trial.ask(write(key(), 2)) == SequenceTaken(key(), 4, 2)
 
 
-@requirement(controls=(EngineControl.HOLD,))
+@requirement()
 async def a_pending_low_client_sequence_does_not_hide_a_higher_committed_one(
     trial: EngineUnderTest,
 ) -> None:
@@ -201,7 +201,7 @@ async def a_pending_low_client_sequence_does_not_hide_a_higher_committed_one(
     assert await below == SequenceInFlight(key(), 10, 4)
 
 
-@requirement(controls=(EngineControl.HOLD,), group_writes_max=1)
+@requirement(group_writes_max=1)
 async def a_client_sequence_stops_being_in_flight_as_soon_as_its_own_write_commits(
     trial: EngineUnderTest,
 ) -> None:
@@ -216,7 +216,7 @@ async def a_client_sequence_stops_being_in_flight_as_soon_as_its_own_write_commi
     assert await trial.ask(write(key(), 2)) == SequenceTaken(key(), 9, 2)
 
 
-@requirement(controls=(EngineControl.HOLD,))
+@requirement()
 async def a_retry_of_a_pending_write_conflicts_until_its_expected_version_is_updated(
     trial: EngineUnderTest,
 ) -> None:
@@ -230,7 +230,7 @@ async def a_retry_of_a_pending_write_conflicts_until_its_expected_version_is_upd
     assert await refreshed == SequenceInFlight(key(), 1, 1)
 
 
-@requirement(controls=(EngineControl.FAIL,))
+@requirement()
 async def the_client_sequence_of_a_write_that_failed_to_commit_can_be_used_again(
     trial: EngineUnderTest,
 ) -> None:
@@ -261,7 +261,7 @@ async def a_client_sequence_that_jumps_too_far_is_rejected_unless_deduplication_
     assert await trial.ask(write(key(), 105)) == SequenceTaken(key(), 10_000, 105)
 
 
-@requirement(controls=(EngineControl.HOLD,), client_seq_jump_max=100)
+@requirement(client_seq_jump_max=100)
 async def the_limit_on_client_sequence_jumps_counts_pending_writes(trial: EngineUnderTest) -> None:
     trial.hold()
     responses = trial.submit_all(write(key(), seq) for seq in (100, 200, 301))

@@ -20,7 +20,7 @@ from landed.log.model import (
     Write,
 )
 from tests.log.conformance.suite.harness import A, EngineUnderTest, delete, expect, key, part, write
-from tests.log.conformance.suite.registry import EngineControl, requirement
+from tests.log.conformance.suite.registry import requirement
 
 
 async def _fill(trial: EngineUnderTest, count: int) -> None:
@@ -64,7 +64,7 @@ async def a_delete_reports_a_missing_aggregate_before_a_conflict_and_deletes_not
         assert await trial.ask(Read(each)) == AggregateMissing(each)
 
 
-@requirement(controls=(EngineControl.RESTART,))
+@requirement()
 async def a_delete_that_forbids_recreation_rejects_all_later_writes(trial: EngineUnderTest) -> None:
     await _fill(trial, 1)
     await trial.delete(key(), go_on=True)
@@ -75,7 +75,7 @@ async def a_delete_that_forbids_recreation_rejects_all_later_writes(trial: Engin
         await trial.restart()
 
 
-@requirement(controls=(EngineControl.RESTART,))
+@requirement()
 async def a_recreated_aggregate_can_continue_its_version_numbers(trial: EngineUnderTest) -> None:
     await _fill(trial, 5)
     await trial.delete(key(), recreate=True, go_on=True)
@@ -88,7 +88,7 @@ async def a_recreated_aggregate_can_continue_its_version_numbers(trial: EngineUn
         await trial.restart()
 
 
-@requirement(controls=(EngineControl.RESTART, EngineControl.RECLAIM))
+@requirement()
 async def a_recreated_aggregate_can_restart_at_version_one(trial: EngineUnderTest) -> None:
     await _fill(trial, 3)
     await trial.delete(key(), recreate=True)
@@ -103,7 +103,7 @@ async def a_recreated_aggregate_can_restart_at_version_one(trial: EngineUnderTes
         await trial.restart()
 
 
-@requirement(controls=(EngineControl.RESTART, EngineControl.RECLAIM))
+@requirement()
 async def a_recreated_aggregates_events_from_before_the_delete_are_unreadable(
     trial: EngineUnderTest,
 ) -> None:
@@ -121,7 +121,7 @@ async def a_recreated_aggregates_events_from_before_the_delete_are_unreadable(
         await trial.restart()
 
 
-@requirement(controls=(EngineControl.RESTART,))
+@requirement()
 async def an_aggregate_recreated_with_continued_versions_never_reuses_one(
     trial: EngineUnderTest,
 ) -> None:
@@ -159,7 +159,7 @@ async def a_write_that_recreates_an_aggregate_is_subject_to_the_usual_preconditi
     assert await trial.ask(write(key(), 5, at=3)) == VersionConflict(key(), 3, 1)
 
 
-@requirement(controls=(EngineControl.RESTART,))
+@requirement()
 async def each_delete_of_a_recreated_aggregate_may_use_different_options(
     trial: EngineUnderTest,
 ) -> None:
@@ -197,7 +197,7 @@ async def a_delete_across_two_shards_is_rejected(trial: EngineUnderTest) -> None
     assert await trial.versions(key(1)) == await trial.versions(key(2)) == [1]
 
 
-@requirement(controls=(EngineControl.HOLD,))
+@requirement()
 async def continued_numbering_after_a_delete_counts_writes_that_were_still_pending(
     trial: EngineUnderTest,
 ) -> None:
@@ -215,7 +215,7 @@ async def continued_numbering_after_a_delete_counts_writes_that_were_still_pendi
     assert [event.event_seq for event in batch.events] == [4]
 
 
-@requirement(controls=(EngineControl.FAIL,))
+@requirement()
 async def a_delete_that_fails_to_commit_deletes_nothing(trial: EngineUnderTest) -> None:
     await trial.ask(Write(A, (part(key(1), 1), part(key(2), 1))))
     trial.fail_next()
@@ -224,7 +224,7 @@ async def a_delete_that_fails_to_commit_deletes_nothing(trial: EngineUnderTest) 
     assert await trial.land(write(key(1), 2, at=1)) == 2
 
 
-@requirement(controls=(EngineControl.RECLAIM, EngineControl.RESTART))
+@requirement()
 async def garbage_collection_of_trimmed_and_deleted_events_changes_no_response(
     trial: EngineUnderTest,
 ) -> None:

@@ -16,10 +16,10 @@ from landed.log.model import (
     VersionConflict,
 )
 from tests.log.conformance.suite.harness import EngineUnderTest, expect, key, write
-from tests.log.conformance.suite.registry import EngineControl, requirement
+from tests.log.conformance.suite.registry import requirement
 
 
-@requirement(controls=(EngineControl.HOLD, EngineControl.FAIL, EngineControl.RESTART))
+@requirement()
 async def a_failed_commit_changes_nothing_and_uses_up_no_version_or_client_sequence(
     trial: EngineUnderTest,
 ) -> None:
@@ -44,7 +44,7 @@ async def a_failed_commit_changes_nothing_and_uses_up_no_version_or_client_seque
     assert await trial.ask(Read(key(2))) == AggregateMissing(key(2))
 
 
-@requirement(controls=(EngineControl.HOLD, EngineControl.FAIL), group_writes_max=1)
+@requirement(group_writes_max=1)
 async def writes_that_depend_on_a_failed_commit_fail_too(trial: EngineUnderTest) -> None:
     await trial.land(write(key(), 1))
     trial.hold()
@@ -61,7 +61,7 @@ async def writes_that_depend_on_a_failed_commit_fail_too(trial: EngineUnderTest)
     assert trial.engine.is_stopped is False
 
 
-@requirement(controls=(EngineControl.FAIL,))
+@requirement()
 async def the_log_accepts_a_retry_after_each_of_several_failed_commits(
     trial: EngineUnderTest,
 ) -> None:
@@ -72,7 +72,7 @@ async def the_log_accepts_a_retry_after_each_of_several_failed_commits(
     assert await trial.versions(key()) == [1, 2, 3, 4, 5]
 
 
-@requirement(controls=(EngineControl.HOLD,))
+@requirement()
 async def writes_are_acknowledged_in_the_order_of_their_submission(trial: EngineUnderTest) -> None:
     order: list[int] = []
 
@@ -89,7 +89,7 @@ async def writes_are_acknowledged_in_the_order_of_their_submission(trial: Engine
     assert order == list(range(1, 41))
 
 
-@requirement(controls=(EngineControl.RESTART,), num_shards=2)
+@requirement(num_shards=2)
 async def the_log_refuses_to_reopen_with_different_sharding_settings(
     trial: EngineUnderTest,
 ) -> None:

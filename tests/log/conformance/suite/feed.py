@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from landed.log.model import FeedKind, FeedPage, FeedRead, Unknown, Write
 from tests.log.conformance.suite.harness import A, EngineUnderTest, delete, expect, key, part, write
-from tests.log.conformance.suite.registry import EngineControl, requirement
+from tests.log.conformance.suite.registry import requirement
 
 
-@requirement(controls=(EngineControl.RESTART,))
+@requirement()
 async def the_feed_returns_every_change_once_in_one_order(trial: EngineUnderTest) -> None:
     await trial.submit_all(write(key(n), seq) for seq in (1, 2, 3) for n in range(5))
     await trial.ask(Write(A, (part(key(0), 4), part(key(1), 4))))
@@ -68,7 +68,7 @@ async def a_feed_cursor_moves_past_the_writes_of_a_deleted_aggregate(
     assert page.next_after == trial.engine.position
 
 
-@requirement(controls=(EngineControl.HOLD,))
+@requirement()
 async def a_feed_read_waits_for_the_next_entry(trial: EngineUnderTest) -> None:
     await trial.land(write(key(), 1))
     end = trial.engine.position
@@ -89,7 +89,7 @@ async def a_feed_read_waits_no_longer_than_requested(trial: EngineUnderTest) -> 
     assert await trial.ask(FeedRead(0, wait_ms=20)) == FeedPage((), 0, True)
 
 
-@requirement(controls=(EngineControl.FAIL, EngineControl.RESTART))
+@requirement()
 async def a_write_that_failed_to_commit_never_appears_in_the_feed(trial: EngineUnderTest) -> None:
     await trial.land(write(key(), 1))
     end = trial.engine.position
@@ -104,7 +104,7 @@ async def a_write_that_failed_to_commit_never_appears_in_the_feed(trial: EngineU
     assert await trial.entries(end) == list(page.entries)
 
 
-@requirement(controls=(EngineControl.RESTART,))
+@requirement()
 async def feed_positions_are_not_reused_after_a_delete_and_a_restart(
     trial: EngineUnderTest,
 ) -> None:

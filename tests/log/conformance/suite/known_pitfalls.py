@@ -15,7 +15,7 @@ from landed.log.model import (
     Write,
 )
 from tests.log.conformance.suite.harness import A, EngineUnderTest, count, key, part, write
-from tests.log.conformance.suite.registry import EngineControl, requirement
+from tests.log.conformance.suite.registry import requirement
 
 
 def _with_id(write: Write, n: int) -> Write:
@@ -59,7 +59,7 @@ async def a_write_may_repeat_or_reorder_new_client_sequences_but_not_reuse_a_com
     assert await trial.land(write(one, 16, at=5)) == 6
 
 
-@requirement(controls=(EngineControl.RESTART,))
+@requirement()
 async def a_write_after_a_delete_is_either_rejected_or_readable(
     trial: EngineUnderTest,
 ) -> None:
@@ -94,7 +94,7 @@ async def a_read_of_trimmed_versions_is_rejected_instead_of_skipping_them(
     assert await trial.ask(Read(key())) == BelowFirstVersion(1, 8)
 
 
-@requirement(controls=(EngineControl.RECLAIM, EngineControl.RESTART))
+@requirement()
 async def multi_aggregate_writes_in_one_group_commit_succeed_or_fail_independently(
     trial: EngineUnderTest,
 ) -> None:

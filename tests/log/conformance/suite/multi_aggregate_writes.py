@@ -27,7 +27,7 @@ from tests.log.conformance.suite.harness import (
     part,
     write,
 )
-from tests.log.conformance.suite.registry import EngineControl, requirement
+from tests.log.conformance.suite.registry import requirement
 
 HERE = key(1)
 THERE = key(2)
@@ -174,7 +174,7 @@ async def a_multi_aggregate_write_becomes_visible_atomically(trial: EngineUnderT
         await pending
 
 
-@requirement(controls=(EngineControl.FAIL, EngineControl.RESTART))
+@requirement()
 async def a_multi_aggregate_write_that_fails_to_commit_changes_no_aggregate(
     trial: EngineUnderTest,
 ) -> None:

@@ -32,7 +32,7 @@ from tests.log.conformance.suite.harness import (
     part,
     write,
 )
-from tests.log.conformance.suite.registry import EngineControl, requirement
+from tests.log.conformance.suite.registry import requirement
 
 
 @requirement()
@@ -139,7 +139,7 @@ async def a_retry_of_a_committed_write_conflicts_until_its_expected_version_is_u
     assert await trial.written(key()) == [(A, 1)]
 
 
-@requirement(controls=(EngineControl.HOLD,))
+@requirement()
 async def the_expected_version_check_counts_pending_writes(trial: EngineUnderTest) -> None:
     trial.hold()
     first = trial.ask(write(key(), 1, at=0))
@@ -151,7 +151,7 @@ async def the_expected_version_check_counts_pending_writes(trial: EngineUnderTes
     assert await stale == VersionConflict(key(), 0, 2)
 
 
-@requirement(controls=(EngineControl.HOLD, EngineControl.FAIL))
+@requirement()
 async def a_write_queued_behind_a_delete_succeeds_if_the_delete_fails_to_commit(
     trial: EngineUnderTest,
 ) -> None:
@@ -168,7 +168,7 @@ async def a_write_queued_behind_a_delete_succeeds_if_the_delete_fails_to_commit(
     assert await trial.versions(key()) == [1, 2]
 
 
-@requirement(controls=(EngineControl.HOLD,))
+@requirement()
 async def a_write_queued_behind_a_delete_is_rejected_if_the_delete_commits(
     trial: EngineUnderTest,
 ) -> None:
@@ -183,7 +183,7 @@ async def a_write_queued_behind_a_delete_is_rejected_if_the_delete_commits(
     assert await missing == AggregateMissing(key())
 
 
-@requirement(controls=(EngineControl.HOLD,))
+@requirement()
 async def a_write_completes_after_its_caller_stops_waiting(trial: EngineUnderTest) -> None:
     trial.hold()
     trial.ask(write(key(), 1)).cancel()
@@ -215,7 +215,7 @@ async def a_request_that_names_an_aggregate_twice_is_rejected_and_changes_nothin
     assert await trial.versions(key()) == [1]
 
 
-@requirement(controls=(EngineControl.HOLD,), queued_writes_max=3)
+@requirement(queued_writes_max=3)
 async def a_write_is_rejected_as_busy_while_the_write_queue_is_full(
     trial: EngineUnderTest,
 ) -> None:
@@ -228,7 +228,7 @@ async def a_write_is_rejected_as_busy_while_the_write_queue_is_full(
     assert await trial.versions(key()) == [1, 2, 3, 4]
 
 
-@requirement(controls=(EngineControl.HOLD,), queued_bytes_max=1000)
+@requirement(queued_bytes_max=1000)
 async def a_write_is_rejected_as_busy_while_the_write_queue_is_at_its_byte_limit(
     trial: EngineUnderTest,
 ) -> None:

@@ -19,7 +19,7 @@ from landed.log.model import (
     Trim,
 )
 from tests.log.conformance.suite.harness import A, B, EngineUnderTest, delete, expect, key, write
-from tests.log.conformance.suite.registry import EngineControl, requirement
+from tests.log.conformance.suite.registry import requirement
 
 
 def _range(low: int, high: int | None = None) -> Read:
@@ -116,7 +116,7 @@ async def paging_while_a_writer_appends_gives_a_prefix_without_a_gap(
     assert len(seen) >= 20
 
 
-@requirement(controls=(EngineControl.HOLD,))
+@requirement()
 async def uncommitted_changes_are_invisible_to_reads_and_the_feed(trial: EngineUnderTest) -> None:
     await trial.land(write(key(), 1))
     position = trial.engine.position
@@ -170,7 +170,7 @@ async def a_deleted_aggregates_details_report_who_deleted_it_and_with_which_opti
         assert details._replace(last_server_ms=0) == Details(0, 1, 2, True, *flags, 0, B, user)
 
 
-@requirement(controls=(EngineControl.RESTART,))
+@requirement()
 async def an_aggregates_details_report_a_trim_as_its_last_change(trial: EngineUnderTest) -> None:
     await trial.land(write(key(), 1))
     await trial.land(write(key(), 2))
@@ -184,7 +184,7 @@ async def an_aggregates_details_report_a_trim_as_its_last_change(trial: EngineUn
     assert (await trial.details(key())).last_client_id == B, "a trim without effect is no record"
 
 
-@requirement(controls=(EngineControl.RESTART,))
+@requirement()
 async def server_timestamps_of_writes_never_decrease_across_restarts(
     trial: EngineUnderTest,
 ) -> None:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import importlib
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
-from enum import Enum
 from typing import TYPE_CHECKING, Final
 
 if TYPE_CHECKING:
@@ -29,21 +28,11 @@ _CHAPTERS: Final = (
 )
 
 
-class EngineControl(Enum):
-    """What a harness must be able to do to the engine for a requirement to be shown."""
-
-    HOLD = "hold a flush back"
-    FAIL = "make a flush fail"
-    RESTART = "close it and open it again"
-    RECLAIM = "reclaim dead data on demand"
-
-
 @dataclass(frozen=True, slots=True)
 class Requirement:
     """One sentence an engine must satisfy, and the function that shows it."""
 
     name: str
-    controls: frozenset[EngineControl]
     settings: dict[str, int]
     """Limits it needs set; every requirement gets a log of its own."""
     check: RequirementCheck
@@ -62,15 +51,13 @@ class Requirement:
 _requirements: dict[str, Requirement] = {}
 
 
-def requirement(
-    *, controls: tuple[EngineControl, ...] = (), **settings: int
-) -> Callable[[RequirementCheck], RequirementCheck]:
+def requirement(**settings: int) -> Callable[[RequirementCheck], RequirementCheck]:
     """Register a function as a requirement."""
 
     def register(check: RequirementCheck) -> RequirementCheck:
         name = check.__name__
         assert name not in _requirements, f"two requirements are called {name}"
-        _requirements[name] = Requirement(name, frozenset(controls), settings, check)
+        _requirements[name] = Requirement(name, settings, check)
         return check
 
     return register

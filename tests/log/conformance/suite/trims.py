@@ -17,7 +17,7 @@ from landed.log.model import (
     VersionConflict,
 )
 from tests.log.conformance.suite.harness import A, B, EngineUnderTest, delete, expect, key, write
-from tests.log.conformance.suite.registry import EngineControl, requirement
+from tests.log.conformance.suite.registry import requirement
 
 
 async def _ten(trial: EngineUnderTest) -> None:
@@ -60,7 +60,7 @@ async def a_trim_cannot_remove_the_newest_version_or_restore_trimmed_ones(
     assert (await trial.details(key())).first_version == 10
 
 
-@requirement(controls=(EngineControl.RESTART, EngineControl.RECLAIM))
+@requirement()
 async def a_trim_stays_in_effect_after_writes_garbage_collection_and_a_restart(
     trial: EngineUnderTest,
 ) -> None:
@@ -93,7 +93,7 @@ async def a_trim_between_pages_is_reported_with_the_version_to_resume_at(
     assert await trial.versions(key(), 8) == [8, 9, 10]
 
 
-@requirement(controls=(EngineControl.HOLD,))
+@requirement()
 async def the_upper_limit_of_a_trim_counts_pending_writes(trial: EngineUnderTest) -> None:
     await trial.land(write(key(), 1))
     trial.hold()
@@ -103,7 +103,7 @@ async def the_upper_limit_of_a_trim_counts_pending_writes(trial: EngineUnderTest
     assert await trial.versions(key(), 2) == [2]
 
 
-@requirement(controls=(EngineControl.HOLD, EngineControl.FAIL))
+@requirement()
 async def a_trim_queued_behind_a_larger_one_takes_effect_if_that_one_fails_to_commit(
     trial: EngineUnderTest,
 ) -> None:
