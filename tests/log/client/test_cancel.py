@@ -5,13 +5,13 @@ import asyncio
 import pytest
 
 from tests.log.client.node import (
-    HostileNode,
+    ScriptedNode,
     after,
     hold,
+    pool_with_nodes,
     read,
     release,
     reply,
-    scene,
     stats,
     until,
     value_of,
@@ -20,8 +20,8 @@ from tests.log.client.node import (
 
 
 async def test_a_read_after_a_cancelled_read_gets_its_own_response_on_a_new_connection():
-    node = HostileNode(default=after(0.1, reply()))
-    async with scene(node, max_connections=1) as pool:
+    node = ScriptedNode(default=after(0.1, reply()))
+    async with pool_with_nodes(node, max_connections=1) as pool:
         cancelled = asyncio.create_task(pool.read(read(1)))
         await until(lambda: node.frames)
         cancelled.cancel()
@@ -29,12 +29,12 @@ async def test_a_read_after_a_cancelled_read_gets_its_own_response_on_a_new_conn
         with pytest.raises(asyncio.CancelledError):
             await cancelled
         assert [frame.connection for frame in node.frames] == [0, 1]
-        assert (node.lines[0].is_up, stats(pool).discards) == (False, {"cancelled": 1})
+        assert (node.connections[0].is_open, stats(pool).discards) == (False, {"cancelled": 1})
 
 
 async def test_a_write_cancelled_while_queued_is_never_sent():
-    node = HostileNode()
-    async with scene(node) as pool:
+    node = ScriptedNode()
+    async with pool_with_nodes(node) as pool:
         await pool.read(read())
         for _ in range(50):
             task = asyncio.create_task(pool.write(write()))
@@ -43,12 +43,12 @@ async def test_a_write_cancelled_while_queued_is_never_sent():
             with pytest.raises(asyncio.CancelledError):
                 await task
         await asyncio.sleep(1)
-        assert (node.writes, len(node.lines), stats(pool).busy) == (0, 1, 0)
+        assert (node.writes, len(node.connections), stats(pool).busy) == (0, 1, 0)
 
 
 async def test_cancelling_a_request_does_not_affect_others_on_its_connection():
-    node = HostileNode(default=hold())
-    async with scene(node, max_connections=1) as pool:
+    node = ScriptedNode(default=hold())
+    async with pool_with_nodes(node, max_connections=1) as pool:
         tasks = [asyncio.create_task(pool.read(read(n))) for n in range(1, 6)]
         await until(lambda: len(node.held) == 5)
         tasks[1].cancel()

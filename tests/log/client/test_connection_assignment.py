@@ -11,7 +11,7 @@ from landed.log.client.node import Assignment, BreakerState, PoolLimits, assign
 
 NOW = 1_000.0
 IDLE_S = 25.0
-WORLDS = 4_000
+CASES = 4_000
 
 
 @dataclass(eq=False)
@@ -31,7 +31,7 @@ class FakeConnection:
     ends_at: float = math.inf
 
 
-def some_connection(rng):
+def random_connection(rng):
     pending = rng.randint(0, 5)
     kind = rng.choice(list(Sharing)) if pending else None
     return FakeConnection(
@@ -45,7 +45,7 @@ def some_connection(rng):
     )
 
 
-def world_of(seed):
+def random_case(seed):
     rng = Random(seed)
     limits = PoolLimits(
         cap=rng.randint(1, 6),
@@ -54,54 +54,54 @@ def world_of(seed):
         bytes_max=rng.choice([15, 45, 1000]),
         idle_s=IDLE_S,
     )
-    held = [some_connection(rng) for _ in range(rng.randint(0, limits.cap))]
+    connections = [random_connection(rng) for _ in range(rng.randint(0, limits.cap))]
     return {
         "waiting": [Waiter(rng.choice(list(Sharing))) for _ in range(rng.randint(0, 12))],
-        "connections": held,
-        "dialling": rng.randint(0, min(limits.cap - len(held), limits.dials_max)),
+        "connections": connections,
+        "dialling": rng.randint(0, min(limits.cap - len(connections), limits.dials_max)),
         "breaker": rng.choice(list(BreakerState)),
         "limits": limits,
     }
 
 
-def explored(test):
+def for_random_cases(test):
     """Run a test over many worlds; a failure names the seed of its world."""
 
     @functools.wraps(test)
-    def over_all():
-        for seed in range(WORLDS):
+    def run_cases():
+        for seed in range(CASES):
             try:
-                test(world_of(seed))
+                test(random_case(seed))
             except AssertionError as failure:
-                failure.add_note(f"in world_of({seed})")
+                failure.add_note(f"in random_case({seed})")
                 raise
 
-    del over_all.__wrapped__  # pytest would look for a fixture called world
-    return over_all
+    del run_cases.__wrapped__  # pytest would look for a fixture called world
+    return run_cases
 
 
-def planned(world) -> Assignment:
-    given = dict(world)
+def assign_case(case) -> Assignment:
+    given = dict(case)
     return assign(given.pop("waiting"), given.pop("connections"), now=NOW, **given)
 
 
-@explored
-def test_the_pool_respects_its_connection_limit_connect_attempt_limit_and_circuit_breaker(world):
-    plan = planned(world)
-    limits, dials = world["limits"], world["dialling"] + plan.dials
-    assert len(world["connections"]) + dials <= limits.cap
+@for_random_cases
+def test_the_pool_respects_its_connection_limit_connect_attempt_limit_and_circuit_breaker(case):
+    plan = assign_case(case)
+    limits, dials = case["limits"], case["dialling"] + plan.dials
+    assert len(case["connections"]) + dials <= limits.cap
     assert dials <= limits.dials_max
-    if world["breaker"] is BreakerState.OPEN:
+    if case["breaker"] is BreakerState.OPEN:
         assert plan.dials == 0
-    if world["breaker"] is BreakerState.TRIAL and plan.dials:
+    if case["breaker"] is BreakerState.TRIAL and plan.dials:
         assert dials == 1
-    assert plan.dials <= len(world["waiting"])
+    assert plan.dials <= len(case["waiting"])
 
 
-@explored
-def test_connection_assignment_keeps_the_order_of_waiting_requests(world):
-    plan = planned(world)
-    waiting = world["waiting"]
+@for_random_cases
+def test_connection_assignment_keeps_the_order_of_waiting_requests(case):
+    plan = assign_case(case)
+    waiting = case["waiting"]
     sent = {id(waiter) for waiter, _connection in plan.sends}
     assert [waiter for waiter in waiting if id(waiter) in sent] == [w for w, _ in plan.sends]
     assert len(sent) == len(plan.sends)
@@ -111,26 +111,26 @@ def test_connection_assignment_keeps_the_order_of_waiting_requests(world):
         later = waiting[waiting.index(waiter) + 1 :]
         assert not [w for w in later if id(w) in sent and w.kind is waiter.kind]
     if plan.covered < len(left):
-        hopeless = waiting.index(left[plan.covered])
-        assert not [w for w in waiting[hopeless:] if id(w) in sent]
+        first_uncovered = waiting.index(left[plan.covered])
+        assert not [w for w in waiting[first_uncovered:] if id(w) in sent]
 
 
-@explored
-def test_a_request_is_left_waiting_only_if_a_connection_can_become_available(world):
-    plan = planned(world)
-    left = len(world["waiting"]) - len(plan.sends)
-    is_beyond = left > plan.covered
+@for_random_cases
+def test_a_request_is_left_waiting_only_if_a_connection_can_become_available(case):
+    plan = assign_case(case)
+    left = len(case["waiting"]) - len(plan.sends)
+    has_uncovered = left > plan.covered
     has_connections = any(
         connection.is_open and connection not in plan.closes and connection.ends_at > NOW
-        for connection in world["connections"]
+        for connection in case["connections"]
     )
     if plan.rejects_rest:
-        assert is_beyond
+        assert has_uncovered
         assert not has_connections
-        assert world["breaker"] is not BreakerState.CLOSED
-    elif is_beyond:
-        assert world["connections"] or world["dialling"] + plan.dials
-        if world["breaker"] is not BreakerState.CLOSED:
+        assert case["breaker"] is not BreakerState.CLOSED
+    elif has_uncovered:
+        assert case["connections"] or case["dialling"] + plan.dials
+        if case["breaker"] is not BreakerState.CLOSED:
             assert has_connections
-    capacity = Counter(dials=(world["dialling"] + plan.dials) * world["limits"].depth)
+    capacity = Counter(dials=(case["dialling"] + plan.dials) * case["limits"].depth)
     assert plan.covered <= capacity["dials"]

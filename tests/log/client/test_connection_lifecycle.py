@@ -11,20 +11,20 @@ from landed.log.client.options import parse_address
 from landed.log.errors import PoolClosedError
 from landed.log.model import Appended
 from tests.log.client.node import (
-    HostileNode,
+    ScriptedNode,
     after,
     both,
+    deliver_now,
     fin,
     garbage,
-    hand_over,
     hold,
     now,
     pool_of,
+    pool_with_nodes,
     read,
     release,
     reply,
     running,
-    scene,
     silence,
     stats,
     until,
@@ -34,22 +34,22 @@ from tests.log.client.node import (
 
 
 async def test_the_pool_limits_its_sockets_and_serves_waiters_in_order():
-    node = HostileNode(default=after(0.05, reply()))
-    async with scene(node, max_connections=2, pipeline_depth=1) as pool:
+    node = ScriptedNode(default=after(0.05, reply()))
+    async with pool_with_nodes(node, max_connections=2, pipeline_depth=1) as pool:
         done = []
 
-        async def one(number):
+        async def read_one(number):
             assert value_of(await pool.read(read(number))) == str(number).encode()
             done.append(number)
 
-        await asyncio.gather(*(one(number) for number in range(1, 6)))
-        assert node.peak == 2
+        await asyncio.gather(*(read_one(number) for number in range(1, 6)))
+        assert node.peak_open_count == 2
         assert [set(done[:2]), set(done[2:4]), set(done[4:])] == [{1, 2}, {3, 4}, {5}]
 
 
 async def test_a_connection_that_the_node_closed_while_idle_is_not_used_again():
-    node = HostileNode(script=[[both(reply(), after(0.02, fin()))]])
-    async with scene(node) as pool:
+    node = ScriptedNode(script=[[both(reply(), after(0.02, fin()))]])
+    async with pool_with_nodes(node) as pool:
         await pool.write(write(1))
         await until(lambda: stats(pool).idle == 0)
         assert await pool.write(write(2)) == Appended((1,))
@@ -59,26 +59,26 @@ async def test_a_connection_that_the_node_closed_while_idle_is_not_used_again():
 
 
 async def test_a_connection_past_its_maximum_age_is_replaced_even_if_it_is_never_idle():
-    node = HostileNode(default=after(0.3, reply()))
-    async with scene(node, max_connection_age_s=10.0, pipeline_depth=4) as pool:
+    node = ScriptedNode(default=after(0.3, reply()))
+    async with pool_with_nodes(node, max_connection_age_s=10.0, pipeline_depth=4) as pool:
 
-        async def busy():
+        async def keep_busy():
             for _ in range(100):
                 await pool.read(read())
 
-        await asyncio.gather(busy(), asyncio.create_task(late(busy())))
-        assert 2 < len(node.lines) <= 5
+        await asyncio.gather(keep_busy(), asyncio.create_task(delay(keep_busy())))
+        assert 2 < len(node.connections) <= 5
         assert stats(pool).discards.keys() == {"expired"}
 
 
-async def late(call):
+async def delay(call):
     await asyncio.sleep(0.15)
     await call
 
 
 async def test_a_connection_with_unsolicited_bytes_is_closed():
-    node = HostileNode(script=[[both(reply(), after(0.02, garbage(10)))]])
-    async with scene(node) as pool:
+    node = ScriptedNode(script=[[both(reply(), after(0.02, garbage(10)))]])
+    async with pool_with_nodes(node) as pool:
         await pool.read(read(1))
         await until(lambda: stats(pool).idle == 0)
         assert value_of(await pool.read(read(2))) == b"2"
@@ -86,20 +86,20 @@ async def test_a_connection_with_unsolicited_bytes_is_closed():
         assert stats(pool).discards == {"unsolicited": 1}
 
 
-def _hand_over_then_cancel(node, pool, waiter):
-    hand_over(node, pool)
+def _deliver_then_cancel(node, pool, waiter):
+    deliver_now(node, pool)
     waiter.cancel()
 
 
-def _cancel_then_hand_over(node, pool, waiter):
+def _cancel_then_deliver(node, pool, waiter):
     waiter.cancel()
-    hand_over(node, pool)
+    deliver_now(node, pool)
 
 
-@pytest.mark.parametrize("race", [_hand_over_then_cancel, _cancel_then_hand_over])
+@pytest.mark.parametrize("race", [_deliver_then_cancel, _cancel_then_deliver])
 async def test_a_cancelled_waiters_connection_goes_to_the_next_waiter(race):
-    node = HostileNode(default=hold())
-    async with scene(node, max_connections=1, pipeline_depth=1) as pool:
+    node = ScriptedNode(default=hold())
+    async with pool_with_nodes(node, max_connections=1, pipeline_depth=1) as pool:
         holder = asyncio.create_task(pool.read(read(1)))
         await until(lambda: node.held)
         for round_ in range(1_000):
@@ -114,15 +114,15 @@ async def test_a_cancelled_waiters_connection_goes_to_the_next_waiter(race):
             await until(lambda: node.held)
             assert node.frames[-1].request == read(3 * round_ + 3)
             holder = next_
-        assert (len(node.frames), len(node.lines)) == (1_001, 1)
+        assert (len(node.frames), len(node.connections)) == (1_001, 1)
         release(node)
         await holder
         assert (stats(pool).busy, stats(pool).waiting, stats(pool).idle) == (0, 0, 1)
 
 
 async def test_closing_the_pool_rejects_waiting_requests_and_lets_sent_requests_finish():
-    node = HostileNode(default=after(1.0, reply()))
-    async with scene(node, max_connections=1, pipeline_depth=1) as pool:
+    node = ScriptedNode(default=after(1.0, reply()))
+    async with pool_with_nodes(node, max_connections=1, pipeline_depth=1) as pool:
         sent = asyncio.create_task(pool.write(write(1)))
         await until(lambda: node.frames)
         waiters = [asyncio.create_task(pool.write(write(n))) for n in (2, 3, 4)]
@@ -138,13 +138,13 @@ async def test_closing_the_pool_rejects_waiting_requests_and_lets_sent_requests_
         with pytest.raises(PoolClosedError):
             await pool.write(write(5))
         await pool.close()
-        await until(lambda: not node.up)
+        await until(lambda: not node.open_count)
         assert node.writes == 1
 
 
 async def test_a_write_still_pending_when_the_pools_close_grace_period_ends_has_an_unknown_outcome():
-    node = HostileNode(default=silence())
-    async with scene(node, close_grace_s=2.0) as pool:
+    node = ScriptedNode(default=silence())
+    async with pool_with_nodes(node, close_grace_s=2.0) as pool:
         sent = asyncio.create_task(pool.write(write(1)))
         await until(lambda: node.frames)
         began = now()
@@ -153,11 +153,11 @@ async def test_a_write_still_pending_when_the_pools_close_grace_period_ends_has_
         with pytest.raises(OutcomeUnknownError) as raised:
             await sent
         assert raised.value.reason == "closing"
-        await until(lambda: not node.up)
+        await until(lambda: not node.open_count)
 
 
 async def test_closing_the_pool_during_a_handshake_leaks_no_connection(monkeypatch):
-    node = HostileNode()
+    node = ScriptedNode()
     take = PoolConnection.buffer_updated
 
     def take_and_close(connection: PoolConnection, count: int) -> None:
@@ -169,7 +169,7 @@ async def test_closing_the_pool_during_a_handshake_leaks_no_connection(monkeypat
         pool = pool_of(node)
         with pytest.raises(PoolClosedError):
             await pool.write(write())
-        await until(lambda: not node.up)
+        await until(lambda: not node.open_count)
 
 
 async def test_an_unused_pool_can_be_closed():
@@ -180,8 +180,10 @@ async def test_an_unused_pool_can_be_closed():
 
 async def test_a_request_timeout_makes_the_pool_replace_all_idle_connections():
     """A firewall that silently drops one idle connection has dropped the others too."""
-    node = HostileNode(script=[[after(0.05, reply()), silence()]] * 3)
-    async with scene(node, max_connections=3, pipeline_depth=1, request_timeout_s=0.5) as pool:
+    node = ScriptedNode(script=[[after(0.05, reply()), silence()]] * 3)
+    async with pool_with_nodes(
+        node, max_connections=3, pipeline_depth=1, request_timeout_s=0.5
+    ) as pool:
         await asyncio.gather(*(pool.write(write(number)) for number in (1, 2, 3)))
         assert stats(pool).idle == 3
         with pytest.raises(OutcomeUnknownError):

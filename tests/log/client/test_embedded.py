@@ -97,7 +97,7 @@ def _part(**changes):
     return write()._replace(parts=(part._replace(**changes),))
 
 
-UNSAYABLE = {
+INVALID_REQUESTS = {
     "a negative sequence": _event(client_seq=-1),
     "a sequence beyond 64 bits": _event(client_seq=2**64),
     "no sequence": _event(client_seq=None),
@@ -123,16 +123,16 @@ UNSAYABLE = {
 }
 
 
-@pytest.mark.parametrize("request_", UNSAYABLE.values(), ids=UNSAYABLE)
+@pytest.mark.parametrize("request_", INVALID_REQUESTS.values(), ids=INVALID_REQUESTS)
 async def test_the_embedded_log_rejects_an_invalid_request_without_failing_concurrent_writes(
     request_,
 ):
     """Found in the commit, it would stop the engine; kept, it could never be read over a wire."""
     async with await landed.log.connect("memory:") as log:
-        verbs = {Write: log.write, Trim: log.trim, Delete: log.delete, Read: log.read}
-        verb = verbs.get(type(request_), log.feed)
+        methods = {Write: log.write, Trim: log.trim, Delete: log.delete, Read: log.read}
+        method = methods.get(type(request_), log.feed)
         responses = await asyncio.gather(
-            log.write(write(1)), verb(request_), log.write(write(2)), return_exceptions=True
+            log.write(write(1)), method(request_), log.write(write(2)), return_exceptions=True
         )
         assert isinstance(responses[1], LocalProtocolError)
         assert responses[1].outcome is Outcome.NOT_SENT
@@ -143,17 +143,17 @@ async def test_the_embedded_log_raises_when_used_from_another_event_loop_or_proc
     engine = ScriptedEngine(Appended((1,)))
     log = EmbeddedLog(engine)
     await log.write(write())
-    reported = []
+    messages = []
 
-    def elsewhere():
+    def use_on_another_loop():
         with pytest.raises(ConfigurationError) as raised:
             asyncio.run(log.write(write()))
-        reported.append(str(raised.value))
+        messages.append(str(raised.value))
 
-    thread = threading.Thread(target=elsewhere)
+    thread = threading.Thread(target=use_on_another_loop)
     thread.start()
     thread.join(30)
-    assert reported == ["This log belongs to another event loop. Open one log per loop."]
+    assert messages == ["This log belongs to another event loop. Open one log per loop."]
     monkeypatch.setattr(os, "getpid", lambda: -1)
     with pytest.raises(ConfigurationError, match="parent process"):
         await log.read(read())
@@ -167,9 +167,9 @@ async def test_closing_the_embedded_log_closes_its_engine_and_rejects_later_call
         assert "at 8" in repr(log)
     assert engine.closed == 1
     assert "closed" in repr(log)
-    for ask in (log.info, lambda: log.write(write()), lambda: log.read(read())):
+    for call in (log.info, lambda: log.write(write()), lambda: log.read(read())):
         with pytest.raises(PoolClosedError):
-            await ask()
+            await call()
 
 
 async def test_the_embedded_log_tolerates_an_engine_response_that_arrives_after_the_caller_cancelled():

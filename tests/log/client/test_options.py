@@ -13,9 +13,9 @@ from landed.aggregates import Store
 from landed.log.client.options import Consistency, PoolOptions
 from landed.log.client.pool import Pool
 from landed.log.factory import connect
-from tests.log.client.node import HostileNode, read, scene
+from tests.log.client.node import ScriptedNode, pool_with_nodes, read
 
-WRONG = [
+INVALID_OPTIONS = [
     {"addresses": []},
     {"addresses": "a:1"},
     {"addresses": ["a:1", "A:1"]},
@@ -45,7 +45,7 @@ WRONG = [
 ]
 
 
-@pytest.mark.parametrize("wrong", WRONG, ids=str)
+@pytest.mark.parametrize("wrong", INVALID_OPTIONS, ids=str)
 def test_invalid_pool_options_are_rejected_immediately(wrong):
     with pytest.raises(ConfigurationError):
         PoolOptions(**({"addresses": ["a:1"]} | wrong))
@@ -114,17 +114,17 @@ async def test_a_pool_raises_when_used_from_another_event_loop():
     with pytest.raises(landed.log.NotSentError):
         await pool.read(read())
 
-    def elsewhere():
+    def use_on_another_loop():
         with pytest.raises(ConfigurationError):
             asyncio.run(pool.read(read()))
 
-    await asyncio.to_thread(elsewhere)
+    await asyncio.to_thread(use_on_another_loop)
     await pool.close()
 
 
 async def test_a_pool_raises_when_used_from_another_process(monkeypatch):
-    node = HostileNode()
-    async with scene(node) as pool:
+    node = ScriptedNode()
+    async with pool_with_nodes(node) as pool:
         await pool.read(read())
         with monkeypatch.context() as forked:
             forked.setattr(os, "getpid", lambda: -1)

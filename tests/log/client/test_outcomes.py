@@ -23,22 +23,22 @@ from landed.log.protocol.codes import TABLE, CodeClass
 from landed.log.protocol.messages import CLIENT_VERSIONS
 from tests.log.client.node import (
     CLIENT,
-    HostileNode,
+    ScriptedNode,
     after,
-    deaf,
-    drip,
+    blackhole,
     error,
-    farewell,
     fin,
     garbage,
     half_close,
     key,
     no_correlation,
+    not_understood,
     now,
     oversize,
+    pool_with_nodes,
     read,
+    reply_slowly,
     rst,
-    scene,
     silence,
     stats,
     truncate,
@@ -50,7 +50,7 @@ from tests.log.client.node import (
     wrong_type,
 )
 
-HANG_UPS = {
+INVALID_RESPONSES = {
     "read whole, then closed": (fin(), "eof"),
     "read whole, then reset": (rst(), "reset"),
     "read whole, then silent": (silence(), "timeout"),
@@ -65,12 +65,12 @@ HANG_UPS = {
 }
 
 
-@pytest.mark.parametrize("name", HANG_UPS)
+@pytest.mark.parametrize("name", INVALID_RESPONSES)
 async def test_a_write_without_a_valid_response_is_unknown_and_never_resent(name):
-    step, reason = HANG_UPS[name]
-    node = HostileNode(script=[[step]])
-    other = HostileNode("b")
-    async with scene(node, other, request_timeout_s=3.0) as pool:
+    step, reason = INVALID_RESPONSES[name]
+    node = ScriptedNode(script=[[step]])
+    other = ScriptedNode("b")
+    async with pool_with_nodes(node, other, request_timeout_s=3.0) as pool:
         began = now()
         with pytest.raises(OutcomeUnknownError) as raised:
             await pool.write(write())
@@ -83,7 +83,7 @@ async def test_a_write_without_a_valid_response_is_unknown_and_never_resent(name
         )
         assert (now() - began == pytest.approx(3.0, abs=0.01)) is (reason == "timeout")
         assert isinstance(unknown.__cause__, RemoteProtocolError) is (reason == "protocol")
-        await until(lambda: not node.up)
+        await until(lambda: not node.open_count)
         assert node.writes + other.writes == 1
         assert await pool.write(write(2)) == Appended((1,))
         assert [frame.connection for frame in node.frames] == [0, 1]
@@ -100,8 +100,8 @@ async def test_a_write_without_a_valid_response_is_unknown_and_never_resent(name
     ],
 )
 async def test_a_failed_read_raises_the_error_for_its_cause_and_names_the_node(step, kind):
-    node = HostileNode(script=[[step]])
-    async with scene(node, request_timeout_s=3.0) as pool:
+    node = ScriptedNode(script=[[step]])
+    async with pool_with_nodes(node, request_timeout_s=3.0) as pool:
         with pytest.raises(kind) as raised:
             await pool.read(read(1))
         assert raised.value.served_by == node.address
@@ -118,8 +118,8 @@ async def test_a_failed_read_raises_the_error_for_its_cause_and_names_the_node(s
 async def test_a_trim_or_delete_has_an_unknown_outcome_when_the_connection_closes_before_the_response(
     change,
 ):
-    node = HostileNode(script=[[fin()]])
-    async with scene(node) as pool:
+    node = ScriptedNode(script=[[fin()]])
+    async with pool_with_nodes(node) as pool:
         with pytest.raises(OutcomeUnknownError):
             await change(pool)
         assert await change(pool) is None
@@ -127,8 +127,8 @@ async def test_a_trim_or_delete_has_an_unknown_outcome_when_the_connection_close
 
 
 async def test_a_write_times_out_on_schedule_even_while_its_response_is_slowly_arriving():
-    node = HostileNode(script=[[drip(0.1)]])
-    async with scene(node, request_timeout_s=0.5) as pool:
+    node = ScriptedNode(script=[[reply_slowly(0.1)]])
+    async with pool_with_nodes(node, request_timeout_s=0.5) as pool:
         began = now()
         with pytest.raises(OutcomeUnknownError) as raised:
             await pool.write(write())
@@ -141,8 +141,8 @@ async def test_a_write_times_out_on_schedule_even_while_its_response_is_slowly_a
 async def test_a_flush_failure_or_unrecognized_error_code_makes_a_write_unknown_but_keeps_the_connection(
     code,
 ):
-    node = HostileNode(script=[[error(code)]])
-    async with scene(node) as pool:
+    node = ScriptedNode(script=[[error(code)]])
+    async with pool_with_nodes(node) as pool:
         with pytest.raises(OutcomeUnknownError) as raised:
             await pool.write(write())
         assert (raised.value.reason, raised.value.code) == ("server", code)
@@ -151,24 +151,24 @@ async def test_a_flush_failure_or_unrecognized_error_code_makes_a_write_unknown_
 
 
 async def test_a_write_that_the_node_could_not_decode_is_reported_as_rejected():
-    node = HostileNode(script=[[farewell()]])
-    async with scene(node) as pool:
+    node = ScriptedNode(script=[[not_understood()]])
+    async with pool_with_nodes(node) as pool:
         with pytest.raises(LogRejectedError) as raised:
             await pool.write(write())
         assert raised.value.outcome is Outcome.REJECTED
-        await until(lambda: not node.up)
+        await until(lambda: not node.open_count)
         await pool.write(write(2))
         assert [frame.connection for frame in node.frames] == [0, 1]
 
 
 async def test_the_pool_rejects_an_invalid_write_without_opening_a_connection():
-    node = HostileNode()
-    async with scene(node, max_request_bytes=1_000) as pool:
-        twice = Write(CLIENT, write().parts * 2)
+    node = ScriptedNode()
+    async with pool_with_nodes(node, max_request_bytes=1_000) as pool:
+        repeated_part = Write(CLIENT, write().parts * 2)
         rejected = {
             RequestTooLargeError: write(value=b"x" * 1_000),
             MalformedWriteError: write()._replace(parts=()),
-            LocalProtocolError: twice,
+            LocalProtocolError: repeated_part,
         }
         for kind, bad in rejected.items():
             with pytest.raises(kind) as raised:
@@ -176,7 +176,7 @@ async def test_the_pool_rejects_an_invalid_write_without_opening_a_connection():
             assert raised.value.outcome is Outcome.NOT_SENT
         with pytest.raises(MalformedWriteError):
             await pool.write(Write.to(key(1), [], client_id=CLIENT, expected_version=None))
-        assert node.lines == []
+        assert node.connections == []
 
 
 @pytest.mark.parametrize("step", [fin(), rst()])
@@ -185,32 +185,32 @@ async def test_a_write_on_an_immediately_closed_connection_raises_not_sent_only_
 ):
     outcomes = set()
     for delay_ms in range(40):
-        node = HostileNode(greeting=after(delay_ms / 20_000, step))
-        async with scene(node) as pool:
-            (end,) = await asyncio.gather(pool.write(write()), return_exceptions=True)
-            outcome = end.outcome if isinstance(end, LandedError) else end
+        node = ScriptedNode(on_connect=after(delay_ms / 20_000, step))
+        async with pool_with_nodes(node) as pool:
+            (result,) = await asyncio.gather(pool.write(write()), return_exceptions=True)
+            outcome = result.outcome if isinstance(result, LandedError) else result
             outcomes.add(outcome)
-            await until(lambda node=node: not node.up)
+            await until(lambda node=node: not node.open_count)
             if outcome is Outcome.NOT_SENT:
-                assert (node.writes, end.attempts) == (0, 0)
+                assert (node.writes, result.attempts) == (0, 0)
             else:
                 assert node.writes <= 1
-            assert len(node.lines) <= 2
+            assert len(node.connections) <= 2
     assert outcomes == {Outcome.NOT_SENT, Outcome.UNKNOWN, Appended((1,))}
 
 
 async def test_the_pool_fails_over_from_a_node_that_closes_every_connection():
-    node = HostileNode(greeting=fin())
-    other = HostileNode("b")
-    async with scene(node, other, max_connections=1) as pool:
+    node = ScriptedNode(on_connect=fin())
+    other = ScriptedNode("b")
+    async with pool_with_nodes(node, other, max_connections=1) as pool:
         assert await pool.write(write()) == Appended((1,))
-        assert (node.frames, other.writes, len(node.lines)) == ([], 1, len(CLIENT_VERSIONS))
+        assert (node.frames, other.writes, len(node.connections)) == ([], 1, len(CLIENT_VERSIONS))
 
 
 async def test_a_cancelled_connection_attempt_frees_pool_capacity_and_does_not_open_the_circuit_breaker():
-    node = HostileNode()
-    async with scene(node, max_connections=1) as pool:
-        with deaf("a"):
+    node = ScriptedNode()
+    async with pool_with_nodes(node, max_connections=1) as pool:
+        with blackhole("a"):
             waiter = asyncio.create_task(pool.write(write(1)))
             await until(lambda: pool.stats() and stats(pool).dialling)
             waiter.cancel()
@@ -233,11 +233,11 @@ async def test_a_cancelled_connection_attempt_frees_pool_capacity_and_does_not_o
 async def test_a_timeout_raises_a_different_error_while_connecting_queued_or_awaiting_the_response(
     limit, kind
 ):
-    node = HostileNode(default=silence())
-    async with scene(node, max_connections=1, pipeline_depth=1) as pool:
+    node = ScriptedNode(default=silence())
+    async with pool_with_nodes(node, max_connections=1, pipeline_depth=1) as pool:
         began = now()
         if limit == "dial":
-            with deaf("a"), pytest.raises(kind):
+            with blackhole("a"), pytest.raises(kind):
                 await pool.write(write(), timeout_s=1.0)
         elif limit == "wait":
             holder = asyncio.create_task(pool.write(write(), timeout_s=3.0))
@@ -258,8 +258,8 @@ async def test_a_timeout_raises_a_different_error_while_connecting_queued_or_awa
 async def test_a_nodes_error_code_decides_if_a_writes_outcome_is_unknown_but_always_rejects_a_read(
     code,
 ):
-    node = HostileNode(default=error(code))
-    async with scene(node, busy_retries=0) as pool:
+    node = ScriptedNode(default=error(code))
+    async with pool_with_nodes(node, busy_retries=0) as pool:
         with pytest.raises(Exception) as raised:
             await pool.write(write())
         change = raised.value
@@ -274,12 +274,12 @@ async def test_a_nodes_error_code_decides_if_a_writes_outcome_is_unknown_but_alw
         assert rejected.value.code == code or isinstance(
             rejected.value, NodeFailedError | BusyError
         )
-        assert node.up == 1
+        assert node.open_count == 1
 
 
 async def test_a_write_whose_timeout_expired_while_the_event_loop_was_blocked_is_not_sent():
-    node = HostileNode()
-    async with scene(node) as pool:
+    node = ScriptedNode()
+    async with pool_with_nodes(node) as pool:
         await pool.read(read())
         late = asyncio.create_task(pool.write(write(), timeout_s=0.5))
         await asyncio.sleep(0)

@@ -8,25 +8,25 @@ import pytest
 from landed._internal.errors import LandedError, NotSentError, Outcome
 from landed.log.model import Appended, Write
 from tests.log.client.node import (
-    HostileNode,
+    ScriptedNode,
     after,
     both,
     error,
-    farewell,
     fin,
     garbage,
     half_close,
     hold,
+    not_understood,
     pool_of,
     read,
     release,
     reply,
+    reply_twice,
     rst,
     running,
     silence,
     stats,
     truncate,
-    twice,
     until,
     value_of,
     write,
@@ -35,13 +35,13 @@ from tests.log.client.node import (
 from tests.support import simulated
 
 CALLERS = 200
-TROUBLE = (
+FAULTS = (
     fin(),
     rst(),
     silence(),
     half_close(),
-    twice(),
-    farewell(),
+    reply_twice(),
+    not_understood(),
     garbage(30),
     wrong_correlation(),
     error(2007),
@@ -54,25 +54,25 @@ TROUBLE = (
 )
 
 
-def trouble(rng):
-    def action(line, received):
-        step = reply() if rng.random() < 0.6 else rng.choice(TROUBLE)
-        return after(rng.random() * 0.02, step)(line, received)
+def random_response(rng):
+    def action(peer, received):
+        step = reply() if rng.random() < 0.6 else rng.choice(FAULTS)
+        return after(rng.random() * 0.02, step)(peer, received)
 
     return action
 
 
-def troubled_greeting(rng):
-    def action(line, received):
+def random_connect_fault(rng):
+    def action(peer, received):
         if rng.random() < 0.2:
-            after(rng.random() * 0.002, rng.choice([fin(), rst(), garbage(5)]))(line, received)
+            after(rng.random() * 0.002, rng.choice([fin(), rst(), garbage(5)]))(peer, received)
 
     return action
 
 
-async def storm(seed, depth):
+async def run_with_faults(seed, depth):
     rng = Random(seed)
-    node = HostileNode(default=trouble(rng), greeting=troubled_greeting(rng))
+    node = ScriptedNode(default=random_response(rng), on_connect=random_connect_fault(rng))
     async with (
         running(node),
         pool_of(
@@ -86,10 +86,10 @@ async def storm(seed, depth):
             busy_retries=0,
         ) as pool,
     ):
-        closing_time = asyncio.create_task(reject_sometimes(node, rng))
-        ends = await asyncio.gather(*(caller(pool, node, rng, n) for n in range(CALLERS)))
-        await closing_time
-        check_accounts(node, ends)
+        outages = asyncio.create_task(reject_sometimes(node, rng))
+        outcomes = await asyncio.gather(*(caller(pool, node, rng, n) for n in range(CALLERS)))
+        await outages
+        check_outcomes(node, outcomes)
         await check_health(pool, node)
 
 
@@ -120,26 +120,26 @@ async def caller(pool, node, rng, number):
     return number, is_write, "answered"
 
 
-def check_accounts(node, ends):
+def check_outcomes(node, outcomes):
     arrived = [frame.request for frame in node.frames]
-    for number, is_write, end in ends:
+    for number, is_write, outcome in outcomes:
         if is_write:
             count = sum(
                 isinstance(request, Write) and request.parts[0].key.id.int == number
                 for request in arrived
             )
             assert count <= 1
-            if end == "answered":
+            if outcome == "answered":
                 assert count == 1
-            if end is Outcome.NOT_SENT:
+            if outcome is Outcome.NOT_SENT:
                 assert count == 0
-    assert node.peak <= 4 + 4  # those the node has yet to hear of being closed included
+    assert node.peak_open_count <= 4 + 4  # those the node has yet to hear of being closed included
 
 
 async def check_health(pool, node):
     """The node has recovered: every slot can have a request in progress at once."""
     await asyncio.sleep(2.0)
-    node.default, node.greeting = reply(), None
+    node.default, node.on_connect = reply(), None
     await pool.read(read())  # the breaker may still want a trial
     node.default = hold()
 
@@ -150,7 +150,7 @@ async def check_health(pool, node):
     await until(lambda: len(node.held) == 4)
     now = stats(pool)
     assert (now.busy, now.idle, now.dialling, now.waiting) == (4, 0, 0, 0)
-    assert node.up == 4
+    assert node.open_count == 4
     for _ in held:
         release(node)
     await asyncio.gather(*held)
@@ -162,14 +162,14 @@ def test_under_random_network_faults_the_pool_leaks_no_connection_and_reports_co
     depth,
 ):
     for seed in range(12):
-        simulated.run(storm(seed, depth), seed=seed)
+        simulated.run(run_with_faults(seed, depth), seed=seed)
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("depth", [1, 3, 16])
 def test_under_random_network_faults_the_pool_leaks_no_connection_across_500_seeds(depth):
     for seed in range(500):
-        simulated.run(storm(seed, depth), seed=seed)
+        simulated.run(run_with_faults(seed, depth), seed=seed)
 
 
 async def test_writes_to_an_unreachable_node_raise_not_sent_and_leave_no_connection_busy_or_connecting():

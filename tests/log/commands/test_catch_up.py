@@ -22,7 +22,7 @@ BEFORE = View(KEY, 0, 1, 1, 0, 0, None)
 RESULT = RecordedResult(10, 1, None)
 
 
-class OneBatchMore:
+class LogWithNewBatch:
     """A log that holds one batch behind the view, of another request."""
 
     async def read(self, _read, **_rest):
@@ -31,7 +31,7 @@ class OneBatchMore:
         return Page((Batch(2, CLIENT, None, 1, (event,)),), None)
 
 
-class Evicting:
+class EvictingProjection:
     """A projection that has lost the aggregate, and knows the request when it is loaded again."""
 
     async def advance(self, _step):
@@ -45,7 +45,7 @@ class Evicting:
 async def test_a_projection_update_restarted_by_a_cache_eviction_still_finds_the_requests_stored_result():
     own = OwnWrites(CLIENT, frozenset({CLIENT}), 1_000.0)
     reader = CatchUpReader(
-        OneBatchMore(), Evicting(), Accounts(), own, lambda: 0.0, inf, 1.0, KnownLog()
+        LogWithNewBatch(), EvictingProjection(), Accounts(), own, lambda: 0.0, inf, 1.0, KnownLog()
     )
     view = await catch_up(reader, BEFORE, ID, verify_missing=False)
     assert view.recorded is RESULT

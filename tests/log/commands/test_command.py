@@ -9,13 +9,13 @@ import pytest
 from demo.banking.domain import Deposit, fingerprint_of
 from landed.log import Accept, Command, CommandRejected, Done, NewEvent, fingerprint
 from landed.log.ids import AggregateKey
-from tests.log.commands.scenarios.fleet import X, fleet, key
+from tests.log.commands.scenarios.fleet import X, key, open_fleet
 
 KEY = AggregateKey(UUID(int=1), UUID(int=2), UUID(int=3))
 EVENT = NewEvent(1, b'{"AmountCents":5}')
 
 
-def _on(decision: object, **changes: object) -> Command[int, int]:
+def _command(decision: object, **changes: object) -> Command[int, int]:
     made: dict[str, object] = {
         "event_id": key("K1"),
         "fingerprint": b"f",
@@ -28,7 +28,7 @@ def _on(decision: object, **changes: object) -> Command[int, int]:
 
 def test_creating_a_command_without_an_aggregate_or_with_a_nil_uuid_key_raises() -> None:
     with pytest.raises(ValueError, match="nil UUID"):
-        _on(EVENT, event_id=UUID(int=0))
+        _command(EVENT, event_id=UUID(int=0))
     with pytest.raises(ValueError, match="at least one target"):
         Command(
             event_id=key("K1"),
@@ -42,8 +42,8 @@ def test_creating_a_command_without_an_aggregate_or_with_a_nil_uuid_key_raises()
 async def test_a_commands_events_are_written_in_one_batch_with_consecutive_client_sequences() -> (
     None
 ):
-    async with fleet(2) as it:
-        a, b = it.replicas
+    async with open_fleet(2) as fleet:
+        a, b = fleet.replicas
         command = Command.on(
             a.key_of(X),
             event_id=key("K1"),
@@ -51,11 +51,11 @@ async def test_a_commands_events_are_written_in_one_batch_with_consecutive_clien
             decide=lambda _balance: [EVENT, EVENT, EVENT],
             respond=lambda balance, version: (balance, version),
         )
-        it.expired.add(key("K1"))  # three events of one request are meant to be there
+        fleet.expired.add(key("K1"))  # three events of one request are meant to be there
         first = await a.loop.execute(command)
         assert isinstance(first, Done)
         assert first.result == (115, 2), "the result is computed after the last of them"
-        (batch,) = (await it.history(X))[1:]
+        (batch,) = (await fleet.history(X))[1:]
         assert [event.client_seq for event in batch.events] == [2, 3, 4]
         assert {event.event_id for event in batch.events} == {key("K1")}
         again = await b.loop.execute(command)
@@ -67,18 +67,18 @@ async def test_a_commands_events_are_written_in_one_batch_with_consecutive_clien
 
 
 async def test_a_command_without_events_raises_and_sends_nothing() -> None:
-    async with fleet(1) as it:
-        (a,) = it.replicas
+    async with open_fleet(1) as fleet:
+        (a,) = fleet.replicas
         with pytest.raises(ValueError, match="at least one event for each"):
-            await a.loop.execute(_on([]))
+            await a.loop.execute(_command([]))
         assert a.log.writes == []
 
 
 async def test_a_command_that_targets_one_aggregate_twice_is_rejected_without_accessing_the_log() -> (
     None
 ):
-    async with fleet(1) as it:
-        (a,) = it.replicas
+    async with open_fleet(1) as fleet:
+        (a,) = fleet.replicas
         command: Command[int, int] = Command(
             event_id=key("K1"),
             fingerprint=b"f",
@@ -96,8 +96,8 @@ async def test_an_error_in_a_business_rule_is_raised_before_anything_is_sent() -
     def decide(_balance: int) -> NewEvent:
         raise ZeroDivisionError
 
-    async with fleet(1) as it:
-        (a,) = it.replicas
+    async with open_fleet(1) as fleet:
+        (a,) = fleet.replicas
         command = Command.on(
             a.key_of(X),
             event_id=key("K1"),
@@ -114,8 +114,8 @@ async def test_a_command_raises_before_writing_if_its_request_hash_differs_from_
     None
 ):
     """Otherwise another process would reject the retry as a different request."""
-    async with fleet(1) as it:
-        (a,) = it.replicas
+    async with open_fleet(1) as fleet:
+        (a,) = fleet.replicas
         command = Command.on(
             a.key_of(X),
             event_id=key("K1"),

@@ -13,8 +13,8 @@ from landed.log.ids import AggregateKey, ClientId, EventId
 from landed.log.model import Batch, Event, Page, Read
 
 KEY = AggregateKey(UUID(int=1), UUID(int=2), UUID(int=3))
-SERVICE, FOREIGNER = ClientId(UUID(int=10)), ClientId(UUID(int=11))
-MINE, THEIRS = EventId(UUID(int=20)), EventId(UUID(int=21))
+SERVICE, OTHER_CLIENT = ClientId(UUID(int=10)), ClientId(UUID(int=11))
+OWN_ID, OTHER_ID = EventId(UUID(int=20)), EventId(UUID(int=21))
 
 
 def _batch(
@@ -44,11 +44,11 @@ class Script:
             KEY,
             client_seq=client_seq,
             client_id=SERVICE,
-            event_id=MINE,
+            event_id=OWN_ID,
             domain=Accounts(),
         )
 
-    def froms(self) -> list[int]:
+    def from_versions(self) -> list[int]:
         return [read.filters.from_version for read in self.reads]
 
 
@@ -70,7 +70,7 @@ async def test_finding_an_event_by_client_sequence_filters_the_read_by_client_id
     assert filters.from_version == 1
 
 
-@pytest.mark.parametrize("event_id", [THEIRS, None])
+@pytest.mark.parametrize("event_id", [OTHER_ID, None])
 async def test_finding_an_event_by_client_sequence_attributes_a_different_event_id_to_another_request(
     event_id: EventId | None,
 ) -> None:
@@ -80,14 +80,14 @@ async def test_finding_an_event_by_client_sequence_attributes_a_different_event_
 async def test_finding_an_event_by_client_sequence_skips_other_events_if_the_server_ignores_filters() -> (
     None
 ):
-    noise = [_batch(1, 7, THEIRS, by=FOREIGNER), _batch(2, 6, MINE), _batch(3, 8, THEIRS)]
+    noise = [_batch(1, 7, OTHER_ID, by=OTHER_CLIENT), _batch(2, 6, OWN_ID), _batch(3, 8, OTHER_ID)]
     assert await Script(_page(*noise)).owner() == Unwritten()
 
 
 async def test_finding_an_event_by_client_sequence_continues_past_empty_pages() -> None:
-    script = Script(_page(then=10), _page(then=20), _page(_batch(25, 7, MINE)))
+    script = Script(_page(then=10), _page(then=20), _page(_batch(25, 7, OWN_ID)))
     assert isinstance(await script.owner(), OwnEvent)
-    assert script.froms() == [1, 10, 20]
+    assert script.from_versions() == [1, 10, 20]
 
 
 async def test_finding_an_event_by_client_sequence_raises_if_pagination_does_not_advance() -> None:
@@ -98,9 +98,9 @@ async def test_finding_an_event_by_client_sequence_raises_if_pagination_does_not
 async def test_finding_an_event_by_client_sequence_restarts_at_the_first_remaining_version_after_a_trim() -> (
     None
 ):
-    script = Script(TrimmedError(requested=1, first_version=5), _page(_batch(7, 7, MINE)))
+    script = Script(TrimmedError(requested=1, first_version=5), _page(_batch(7, 7, OWN_ID)))
     assert isinstance(await script.owner(), OwnEvent)
-    assert script.froms() == [1, 5]
+    assert script.from_versions() == [1, 5]
 
 
 async def test_finding_an_event_by_client_sequence_reports_no_event_after_a_second_trim() -> None:
@@ -108,7 +108,7 @@ async def test_finding_an_event_by_client_sequence_reports_no_event_after_a_seco
         TrimmedError(requested=1, first_version=6), TrimmedError(requested=6, first_version=8)
     )
     assert await script.owner() == Unwritten()
-    assert script.froms() == [1, 6]
+    assert script.from_versions() == [1, 6]
 
 
 async def test_looking_up_a_client_sequences_event_finds_none_if_a_trimmed_error_has_no_first_version() -> (
@@ -121,12 +121,12 @@ async def test_looking_up_a_client_sequences_event_finds_none_if_a_trimmed_error
 async def test_searching_the_log_for_a_commands_event_starts_one_second_before_the_given_server_time() -> (
     None
 ):
-    script = Script(_page(_batch(3, 2, THEIRS), _batch(4, 3, MINE)))
+    script = Script(_page(_batch(3, 2, OTHER_ID), _batch(4, 3, OWN_ID)))
     found = await find_request(
         script.page,
         KEY,
         client_ids=frozenset({SERVICE}),
-        event_id=MINE,
+        event_id=OWN_ID,
         since_ms=50_000,
         domain=Accounts(),
     )

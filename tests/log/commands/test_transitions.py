@@ -5,7 +5,7 @@ from __future__ import annotations
 from uuid import UUID
 
 import pytest
-from tools import command_transitions as printed
+from tools import command_transitions
 
 from landed._internal.errors import LandedError, OutcomeUnknownError, StorageError
 from landed.log import errors
@@ -34,7 +34,7 @@ def _view(*, version: int, client_seq: int, floor: int = 0) -> View[None]:
 
 
 def test_the_generated_docs_page_of_command_state_transitions_is_up_to_date() -> None:
-    assert printed.PAGE.read_text(encoding="utf-8") == printed.page(), (
+    assert command_transitions.PAGE.read_text(encoding="utf-8") == command_transitions.page(), (
         "run: python -m tools.command_transitions --write"
     )
 
@@ -44,9 +44,14 @@ def test_a_retry_uses_a_new_client_sequence_after_a_conflict_and_the_same_after_
 ):
     """The two lines that carry the weight of the whole product."""
     assert TRANSITIONS[LoopStep.SEND, StepResult.CONFLICT].sequence is NextSequence.DERIVE
-    for saw in (StepResult.UNKNOWN, StepResult.IN_FLIGHT, StepResult.NOT_SENT, StepResult.BUSY):
-        assert TRANSITIONS[LoopStep.SEND, saw].sequence is NextSequence.HOLD
-        assert TRANSITIONS[LoopStep.SEND, saw].back_to is LoopStep.CATCH_UP
+    for step_result in (
+        StepResult.UNKNOWN,
+        StepResult.IN_FLIGHT,
+        StepResult.NOT_SENT,
+        StepResult.BUSY,
+    ):
+        assert TRANSITIONS[LoopStep.SEND, step_result].sequence is NextSequence.HOLD
+        assert TRANSITIONS[LoopStep.SEND, step_result].back_to is LoopStep.CATCH_UP
 
 
 def test_a_command_checks_the_log_after_a_duplicate_sequence_error_instead_of_assuming_success() -> (
@@ -57,7 +62,7 @@ def test_a_command_checks_the_log_after_a_duplicate_sequence_error_instead_of_as
 
 
 @pytest.mark.parametrize(
-    ("error", "saw"),
+    ("error", "step_result"),
     [
         (errors.VersionConflictError(expected=3, actual=4), StepResult.CONFLICT),
         (errors.VersionConflictError(expected=None, actual=None), StepResult.CONFLICT),
@@ -86,13 +91,13 @@ def test_a_command_checks_the_log_after_a_duplicate_sequence_error_instead_of_as
     ],
 )
 def test_each_log_write_error_maps_to_its_command_state_machine_trigger(
-    error: LandedError, saw: StepResult
+    error: LandedError, step_result: StepResult
 ) -> None:
-    assert classify_write_error(error) is saw
+    assert classify_write_error(error) is step_result
 
 
 @pytest.mark.parametrize(
-    ("error", "saw"),
+    ("error", "step_result"),
     [
         (errors.ReadTimeoutError(), StepResult.READ_FAILED),
         (errors.ConnectionLostError(), StepResult.READ_FAILED),
@@ -106,14 +111,15 @@ def test_each_log_write_error_maps_to_its_command_state_machine_trigger(
     ],
 )
 def test_each_log_read_error_is_classified_as_transient_or_permanent(
-    error: LandedError, saw: StepResult
+    error: LandedError, step_result: StepResult
 ) -> None:
-    assert classify_read_error(error) is saw
+    assert classify_read_error(error) is step_result
 
 
 def test_a_command_that_stops_retrying_ends_unresolved_if_an_attempt_may_still_commit() -> None:
     assert all(
-        choose_final_state(saw, is_outcome_unknown=True) is End.UNRESOLVED for saw in StepResult
+        choose_final_state(step_result, is_outcome_unknown=True) is End.UNRESOLVED
+        for step_result in StepResult
     )
     assert choose_final_state(StepResult.CONFLICT, is_outcome_unknown=False) is End.CONFLICTED
     assert choose_final_state(StepResult.NOT_SENT, is_outcome_unknown=False) is End.UNAVAILABLE
@@ -121,7 +127,7 @@ def test_a_command_that_stops_retrying_ends_unresolved_if_an_attempt_may_still_c
 
 
 @pytest.mark.parametrize(
-    ("version", "client_seq", "weighed"),
+    ("version", "client_seq", "status"),
     [
         (3, 4, AttemptStatus.LIVE),
         (4, 4, AttemptStatus.DEAD),
@@ -130,10 +136,10 @@ def test_a_command_that_stops_retrying_ends_unresolved_if_an_attempt_may_still_c
     ],
 )
 def test_a_write_of_unknown_outcome_is_classified_by_aggregate_version_and_client_sequence(
-    version: int, client_seq: int, weighed: AttemptStatus
+    version: int, client_seq: int, status: AttemptStatus
 ) -> None:
     attempt = WriteAttempt(client_seqs=(5,), guards=(3,))
-    assert classify_attempt(attempt, [_view(version=version, client_seq=client_seq)])[0] is weighed
+    assert classify_attempt(attempt, [_view(version=version, client_seq=client_seq)])[0] is status
 
 
 def test_one_changed_aggregate_decides_if_an_unanswered_multi_aggregate_write_failed_or_needs_a_check() -> (
@@ -142,9 +148,9 @@ def test_one_changed_aggregate_decides_if_an_unanswered_multi_aggregate_write_fa
     attempt = WriteAttempt(client_seqs=(5, 1), guards=(3, 0))
     untouched = _view(version=3, client_seq=4)
     taken = _view(version=1, client_seq=0)
-    requested = _view(version=1, client_seq=1)
+    contested = _view(version=1, client_seq=1)
     assert classify_attempt(attempt, [untouched, taken]) == (AttemptStatus.DEAD, ())
-    assert classify_attempt(attempt, [untouched, requested]) == (AttemptStatus.CONTESTED, (1,))
+    assert classify_attempt(attempt, [untouched, contested]) == (AttemptStatus.CONTESTED, (1,))
 
 
 def test_the_next_client_sequence_exceeds_every_sequence_known_to_be_used() -> None:

@@ -53,7 +53,7 @@ def conform(
     engines: dict[str, MakeLog] = {MEMORY: in_memory, SQLITE: on_sqlite}
     if database is not None:
         engines[POSTGRES] = _log_on(database)
-    results = list(_watched(run_all(chosen, engines), len(chosen) * len(engines)))
+    results = list(_with_progress(run_all(chosen, engines), len(chosen) * len(engines)))
     failed = [result for result in results if result.failure]
     if as_json:
         typer.echo(json.dumps([_as_json(result) for result in results]))
@@ -61,10 +61,10 @@ def conform(
         typer.echo(page(results), nl=False)
     else:
         for sentence, found in _by_sentence(results).items():
-            typer.echo(f"{sentence}: {_words(found)}")
+            typer.echo(f"{sentence}: {_format_status(found)}")
         for result in failed:
             typer.echo(f"{result.engine}, {result.requirement.sentence}: {result.failure}")
-        counted = [f"{name} {_held(results, name)} of {len(chosen)}" for name in engines]
+        counted = [f"{name} {_count_passed(results, name)} of {len(chosen)}" for name in engines]
         typer.echo(f"held: {', '.join(counted)}")
     if failed:
         raise typer.Exit(1)
@@ -80,15 +80,15 @@ def page(results: Iterable[Result]) -> str:
         "Printed by `python -m tests.log.conformance --markdown --database postgresql://…`; do not edit. Each line is a",
         "function in `tests/log/conformance/suite`, run on a log of its own on every engine.",
     ]
-    chapter = ""
+    section = ""
     for found in _by_sentence(results).values():
         requirement = found[0].requirement
-        if chapter != (chapter := requirement.chapter):
-            lines += ["", f"## {chapter.replace('_', ' ').capitalize()}", ""]
+        if section != (section := requirement.section):
+            lines += ["", f"## {section.replace('_', ' ').capitalize()}", ""]
             lines += [f"| | {' | '.join(engines)} |", "| --- " * (1 + len(engines)) + "|"]
         cells = ["failed" if result.failure else "held" for result in found]
         lines.append(f"| {requirement.sentence} | {' | '.join(cells)} |")
-    totals = [f"{name} {_held(results, name)}" for name in engines]
+    totals = [f"{name} {_count_passed(results, name)}" for name in engines]
     count = len(results) // max(1, len(engines))
     return "\n".join([*lines, "", f"Held, of {count}: {', '.join(totals)}."]) + "\n"
 
@@ -110,12 +110,12 @@ def _by_sentence(results: Iterable[Result]) -> dict[str, list[Result]]:
     return found
 
 
-def _words(found: list[Result]) -> str:
+def _format_status(found: list[Result]) -> str:
     failed = [result.engine for result in found if result.failure]
     return f"FAILED on {', '.join(failed)}" if failed else "held"
 
 
-def _held(results: list[Result], engine: str) -> int:
+def _count_passed(results: list[Result], engine: str) -> int:
     return sum(result.engine == engine and not result.failure for result in results)
 
 
@@ -123,14 +123,14 @@ def _as_json(result: Result) -> dict[str, object]:
     requirement: Requirement = result.requirement
     return {
         "requirement": requirement.sentence,
-        "chapter": requirement.chapter,
+        "chapter": requirement.section,
         "engine": result.engine,
         "held": not result.failure,
         "failure": result.failure,
     }
 
 
-def _watched(results: Iterator[_T], total: int) -> Iterator[_T]:
+def _with_progress(results: Iterator[_T], total: int) -> Iterator[_T]:
     """Show a bar on standard error, if that is a terminal."""
     from rich.console import Console
     from rich.progress import track

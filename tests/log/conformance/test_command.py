@@ -22,20 +22,20 @@ def run(capsys: pytest.CaptureFixture[str], *arguments: str) -> tuple[int, str, 
 
 def test_the_requirements_page_lists_every_conformance_requirement():
     """That each is held is what ``tests/log/conformance`` shows, engine by engine."""
-    held = [
+    passed = [
         Result(requirement, engine, "")
         for requirement in all_requirements()
         for engine in (MEMORY, SQLITE, POSTGRES)
     ]
-    assert PAGE.read_text() == page(held)
+    assert PAGE.read_text() == page(passed)
 
 
 @pytest.mark.real_loop
 def test_conform_prints_a_failed_requirement_with_its_source_location(capsys, monkeypatch):
     requirements = {each.name: each for each in all_requirements()}
 
-    async def broken(trial):
-        assert trial.engine.position > 0, "nothing was written"
+    async def broken(log):
+        assert log.engine.position > 0, "nothing was written"
 
     name = "successive_writes_get_consecutive_versions"
     wrong = registry.Requirement(name, {}, broken)

@@ -10,7 +10,7 @@ from uuid import UUID
 
 from landed.log.model import Event
 from tests.log.commands.scenarios.faulty_log import LoseResponse
-from tests.log.offline.devices import Device, landed, world
+from tests.log.offline.devices import Device, device_and_log, stored_events
 
 SPEC = importlib.util.spec_from_file_location(
     "two_devices", Path(__file__).parents[3] / "examples/offline/two_devices.py"
@@ -41,7 +41,7 @@ def test_the_latest_title_edit_wins_regardless_of_the_order_in_which_devices_syn
 
 async def test_two_devices_show_their_own_changes_and_converge_after_syncing():
     for orders in permutations((0, 1)):
-        async with world() as (ann, log):
+        async with device_and_log() as (ann, log):
             ben = Device(client_id=BEN)
             devices = [ann, ben]
             await example.edit(ann.queue, example.RENAMED, 20, title="mine")
@@ -57,12 +57,12 @@ async def test_two_devices_show_their_own_changes_and_converge_after_syncing():
             assert [(trip.title, trip.packing_list) for trip in seen] == [
                 ("mine", ["rope", "tent"])
             ] * 2
-            assert len(await landed(log, example.TRIP)) == 4
+            assert len(await stored_events(log, example.TRIP)) == 4
             ben.disk.close()
 
 
 async def test_an_event_both_in_the_log_and_still_queued_is_applied_once_to_the_local_view():
-    async with world() as (device, log):
+    async with device_and_log() as (device, log):
         await example.edit(device.queue, example.PACKED, 1, item="rope")
         pause = log.pause("after_send")
         syncing = asyncio.create_task(device.queue.sync(log))
@@ -70,6 +70,6 @@ async def test_an_event_both_in_the_log_and_still_queued_is_applied_once_to_the_
         trip = await example.read(log, device.queue)
         assert [len(adds) for adds in trip.items.values()] == [1]
         assert (await device.queue.status()).queued == 1
-        pause.go_on()
+        pause.resume()
         await syncing
-        assert len(await landed(log, example.TRIP)) == 1
+        assert len(await stored_events(log, example.TRIP)) == 1

@@ -12,7 +12,7 @@ from landed.log.offline.models import ConfirmedRun, QueuedEvent, Recovered, Run
 from landed.log.offline.sender import Contradiction, NotVisible, Regressed, classify_taken
 from landed.log.offline.sequences import Sequence, SequencedWriter
 from tests.log.commands.scenarios.faulty_log import LoseRequest, LoseResponse
-from tests.log.offline.devices import CLIENT, NOTES, OTHERS, Device, landed, world
+from tests.log.offline.devices import CLIENT, NOTES, OTHERS, Device, device_and_log, stored_events
 
 
 def entry(seq: int, *, is_attempted: bool = True, event_id: int | None = None) -> QueuedEvent:
@@ -41,24 +41,24 @@ def test_queued_events_count_as_committed_only_up_to_the_last_one_found_in_the_l
     assert classify_taken(run(4, attempted_seq=9), 3, {}) == Contradiction(3)
 
 
-async def restored(device: Device, log) -> None:
+async def restore_stale_backup(device: Device, log) -> None:
     """A backup after two events; then two more land; then the backup is put back."""
-    await device.put("1", "2")
+    await device.enqueue("1", "2")
     await device.queue.sync(log)
-    backup = device.copy_of_disk()
-    await device.put("3", "4")
+    backup = device.back_up()
+    await device.enqueue("3", "4")
     await device.queue.sync(log)
     device.restore(backup)
 
 
 async def test_a_queue_restored_from_backup_renumbers_new_events_whose_sequences_are_taken():
-    async with world() as (device, log):
-        await restored(device, log)
-        assert await device.put("new", "newer") == [3, 4], "the counter went back"
+    async with device_and_log() as (device, log):
+        await restore_stale_backup(device, log)
+        assert await device.enqueue("new", "newer") == [3, 4], "the counter went back"
         synced = await device.queue.sync(log)
         assert synced.recovered == Recovered((), ((3, 5), (4, 6)), ())
         assert (synced.landed, synced.left) == (2, 0)
-        assert await landed(log) == [
+        assert await stored_events(log) == [
             (1, "1"),
             (2, "2"),
             (3, "3"),
@@ -66,50 +66,52 @@ async def test_a_queue_restored_from_backup_renumbers_new_events_whose_sequences
             (5, "new"),
             (6, "newer"),
         ]
-        assert await device.put("x") == [7]
+        assert await device.enqueue("x") == [7]
 
 
 async def test_a_restored_queue_renumbers_and_resends_an_event_whose_rejection_response_was_lost():
     """The rejection of the first send is lost. The second must not mark the event."""
-    async with world() as (device, log):
-        await device.put("1", "2")
+    async with device_and_log() as (device, log):
+        await device.enqueue("1", "2")
         await device.queue.sync(log)
-        backup = device.copy_of_disk()
-        await device.put("3")
+        backup = device.back_up()
+        await device.enqueue("3")
         await device.queue.sync(log)
         device.restore(backup)
-        await device.put("new")
+        await device.enqueue("new")
         log.on_write(LoseResponse())
         assert (await device.queue.sync(log)).recovered.renumbered == ((3, 4),)
-        assert await landed(log) == [(1, "1"), (2, "2"), (3, "3"), (4, "new")]
+        assert await stored_events(log) == [(1, "1"), (2, "2"), (3, "3"), (4, "new")]
 
 
 async def test_a_restored_queue_does_not_duplicate_events_that_were_synced_after_its_backup():
-    async with world() as (device, log):
-        await device.put("1", "2")
-        await device.put("other", key=OTHERS)
-        backup = device.copy_of_disk()
-        await device.put("3")
+    async with device_and_log() as (device, log):
+        await device.enqueue("1", "2")
+        await device.enqueue("other", key=OTHERS)
+        backup = device.back_up()
+        await device.enqueue("3")
         await device.queue.sync(log)
         device.restore(backup)
-        await device.put("new")
+        await device.enqueue("new")
         synced = await device.queue.sync(log)
         assert synced.recovered == Recovered((1, 2, 3), ((4, 5),), ())
-        assert await landed(log) == [(1, "1"), (2, "2"), (4, "3"), (5, "new")]
-        assert await landed(log, OTHERS) == [(3, "other")], "under the identity that the log knows"
+        assert await stored_events(log) == [(1, "1"), (2, "2"), (4, "3"), (5, "new")]
+        assert await stored_events(log, OTHERS) == [(3, "other")], (
+            "under the identity that the log knows"
+        )
 
 
 async def test_cloned_queues_end_up_with_different_client_ids_and_lose_no_event():
-    async with world() as (device, log):
-        await device.put("1")
+    async with device_and_log() as (device, log):
+        await device.enqueue("1")
         await device.queue.sync(log)
         copy = Device()
-        copy.restore(device.copy_of_disk())
+        copy.restore(device.back_up())
         for n in range(3):
             for one, name in ((device, "a"), (copy, "b")):
-                await one.put(f"{name}{n}")
+                await one.enqueue(f"{name}{n}")
                 await one.queue.sync(log)
-        assert [value for _, value in await landed(log)] == [
+        assert [value for _, value in await stored_events(log)] == [
             "1",
             "a0",
             "b0",
@@ -119,7 +121,7 @@ async def test_cloned_queues_end_up_with_different_client_ids_and_lose_no_event(
             "b2",
         ]
         assert device.queue.client_id != copy.queue.client_id
-        repairs = len(device.numbers("offline.regressed") + copy.numbers("offline.regressed"))
+        repairs = len(device.fields_of("offline.regressed") + copy.fields_of("offline.regressed"))
         assert repairs == 2, "each met the other once"
         identity = copy.queue.client_id
         copy.start()
@@ -128,35 +130,35 @@ async def test_cloned_queues_end_up_with_different_client_ids_and_lose_no_event(
 
 
 async def test_the_queue_loses_no_event_when_another_writer_uses_its_client_id():
-    async with world() as (device, log):
-        await device.put("mine", "mine too")
-        stranger = Event.new(1, b"not mine", client_seq=2, event_id=UUID(int=9))
-        await log.write(Write.to(NOTES, [stranger], client_id=CLIENT, expected_version=ANY))
+    async with device_and_log() as (device, log):
+        await device.enqueue("mine", "mine too")
+        foreign_event = Event.new(1, b"not mine", client_seq=2, event_id=UUID(int=9))
+        await log.write(Write.to(NOTES, [foreign_event], client_id=CLIENT, expected_version=ANY))
         assert (await device.queue.sync(log)).left == 0
-        assert [value for _, value in await landed(log)] == ["not mine", "mine", "mine too"]
+        assert [value for _, value in await stored_events(log)] == ["not mine", "mine", "mine too"]
         assert device.queue.client_id != CLIENT, "they never meet again"
 
 
 async def test_a_restored_queue_stops_syncing_an_aggregate_if_a_log_trim_hides_a_sent_events_outcome():
     """Sent once without a response, and the part of the history that would show its outcome is trimmed."""
-    async with world() as (device, log):
-        await restored(device, log)
-        await device.put("new")
+    async with device_and_log() as (device, log):
+        await restore_stale_backup(device, log)
+        await device.enqueue("new")
         log.on_write(LoseRequest())
         await device.queue.sync(log, timeout=0.2)
         await replace_history(log)
         assert (await device.queue.sync(log)).recovered == Recovered((), (), (3,))
         status = await device.queue.status()
         assert [(one.client_seq, one.queued) for one in status.blocked] == [(3, 1)]
-        assert await device.put("x", key=OTHERS) == [5], "above everything the log has seen"
+        assert await device.enqueue("x", key=OTHERS) == [5], "above everything the log has seen"
         assert (await device.queue.sync(log)).landed == 1
 
 
 async def test_a_restored_queue_keeps_its_client_id_until_an_event_with_unknown_outcome_is_abandoned():
     """Under a new client id, the log would accept that event again."""
-    async with world() as (device, log):
-        await restored(device, log)
-        await device.put("may be there")
+    async with device_and_log() as (device, log):
+        await restore_stale_backup(device, log)
+        await device.enqueue("may be there")
         log.on_write(LoseRequest())
         await device.queue.sync(log, timeout=0.2)
         await replace_history(log)
@@ -169,12 +171,12 @@ async def test_a_restored_queue_keeps_its_client_id_until_an_event_with_unknown_
 
 
 async def test_a_restored_queue_marks_no_event_synced_that_it_cannot_find_in_the_log():
-    async with world() as (device, log):
-        backup = device.copy_of_disk()
-        await device.put("1", "2")
+    async with device_and_log() as (device, log):
+        backup = device.back_up()
+        await device.enqueue("1", "2")
         await device.queue.sync(log)
         device.restore(backup)
-        await device.put("new 1", "new 2")
+        await device.enqueue("new 1", "new 2")
         log.on_write(LoseRequest())
         await device.queue.sync(log, timeout=0.2)
         await replace_history(log)
@@ -185,7 +187,7 @@ async def test_a_restored_queue_marks_no_event_synced_that_it_cannot_find_in_the
 
 
 async def test_resending_an_event_that_was_trimmed_from_the_log_raises_outcome_unknown():
-    async with world() as (_, log):
+    async with device_and_log() as (_, log):
         writer = SequencedWriter(log, client_id=CLIENT)
         sent = {"sequence": Sequence.from_upstream(1), "event_id": UUID(int=1)}
         await writer.write(NOTES, 1, b"one", **sent)
@@ -211,42 +213,42 @@ async def replace_history(log) -> None:
 
 async def test_a_restored_queue_that_first_tries_offline_recovers_for_every_aggregate():
     keys = [AggregateKey(UUID(int=1), UUID(int=2), UUID(int=number)) for number in range(10, 15)]
-    async with world() as (device, log):
-        backup = device.copy_of_disk()
+    async with device_and_log() as (device, log):
+        backup = device.back_up()
         for key in keys:
-            await device.put("old", key=key)
+            await device.enqueue("old", key=key)
         await device.queue.sync(log)
         device.restore(backup)
         for key in reversed(keys):
-            await device.put("new", key=key)
+            await device.enqueue("new", key=key)
         log.on_write(*[LoseRequest() for _ in keys])
         synced = await device.queue.sync(log)
         assert (synced.left, synced.blocked) == (0, ())
         for key in keys:
-            assert [value for _, value in await landed(log, key)] == ["old", "new"]
+            assert [value for _, value in await stored_events(log, key)] == ["old", "new"]
 
 
 async def test_a_restored_queue_does_not_resend_an_event_that_was_synced_and_trimmed_after_its_backup():
     """The backup says that it was never sent, which proves nothing."""
-    async with world() as (device, log):
-        await device.put("1")
-        backup = device.copy_of_disk()
+    async with device_and_log() as (device, log):
+        await device.enqueue("1")
+        backup = device.back_up()
         await device.queue.sync(log)
         await replace_history(log)
         device.restore(backup)
         (blocked,) = (await device.queue.sync(log)).blocked
         assert blocked.is_outcome_unknown
-        assert await landed(log) == [(0, "all")]
+        assert await stored_events(log) == [(0, "all")]
 
 
 async def test_restoring_the_same_queue_backup_twice_duplicates_no_event():
-    async with world() as (device, log):
-        await device.put("1")
-        backup = device.copy_of_disk()
-        await device.put("lost")
+    async with device_and_log() as (device, log):
+        await device.enqueue("1")
+        backup = device.back_up()
+        await device.enqueue("lost")
         device.store.abandon(1, "so that 2 goes first")
         await device.queue.sync(log)
         for _ in range(2):
             device.restore(backup)
             await device.queue.sync(log)
-        assert [value for _, value in await landed(log)] == ["lost", "1"]
+        assert [value for _, value in await stored_events(log)] == ["lost", "1"]

@@ -24,26 +24,26 @@ from tests.log.commands.scenarios.faulty_log import (
     Pass,
     Respond,
 )
-from tests.log.offline.devices import CLIENT, NOTES, OTHERS, landed, world
+from tests.log.offline.devices import CLIENT, NOTES, OTHERS, device_and_log, stored_events
 from tests.support.simulated import sim_loop
 
 
 async def test_three_events_queued_offline_commit_in_order_with_consecutive_sequences():
-    async with world() as (device, log):
+    async with device_and_log() as (device, log):
         log.is_down = True
-        assert await device.put("a", "b", "c") == [1, 2, 3]
+        assert await device.enqueue("a", "b", "c") == [1, 2, 3]
         synced = await device.queue.sync(log, timeout=timedelta(seconds=5))
         assert (synced.landed, synced.left, synced.is_in_time) == (0, 3, False)
         log.is_down = False
         synced = await device.queue.sync(log)
         assert (synced.landed, synced.left, synced.is_in_time) == (3, 0, True)
-        assert await landed(log) == [(1, "a"), (2, "b"), (3, "c")]
+        assert await stored_events(log) == [(1, "a"), (2, "b"), (3, "c")]
         assert len(log.writes) == 1, "one request for the whole run"
 
 
 async def test_sync_writes_with_sequence_enforcement_and_without_an_expected_version():
-    async with world() as (device, log):
-        await device.put("a")
+    async with device_and_log() as (device, log):
+        await device.enqueue("a")
         await device.queue.sync(log)
         (write,) = log.writes
         assert write.client_id == CLIENT
@@ -53,50 +53,50 @@ async def test_sync_writes_with_sequence_enforcement_and_without_an_expected_ver
 
 
 async def test_a_resent_batch_with_added_events_skips_the_committed_events_and_sends_the_rest():
-    async with world() as (device, log):
-        await device.put("1", "2", "3")
+    async with device_and_log() as (device, log):
+        await device.enqueue("1", "2", "3")
         log.on_write(LoseResponse())
         await device.queue.sync(log, timeout=0.2)
         device.start()
-        await device.put("4", "5")
+        await device.enqueue("4", "5")
         log.writes.clear()
         await device.queue.sync(log)
         sent = [[event.client_seq for event in write.parts[0].events] for write in log.writes]
         assert sent == [[1, 2, 3, 4, 5], [4, 5]]
-        assert await landed(log) == [(n, str(n)) for n in range(1, 6)]
+        assert await stored_events(log) == [(n, str(n)) for n in range(1, 6)]
 
 
 async def test_a_delayed_write_that_overlaps_a_larger_resent_batch_duplicates_no_event():
-    async with world() as (device, log):
-        await device.put("1", "2")
+    async with device_and_log() as (device, log):
+        await device.enqueue("1", "2")
         log.on_write(DelayApply(3.0), LoseRequest(), LoseRequest())
         syncing = asyncio.create_task(device.queue.sync(log))
         await asyncio.sleep(0.1)
-        await device.put("3")
+        await device.enqueue("3")
         await syncing
-        await log.settle()
+        await log.wait_for_delayed_writes()
         await device.queue.sync(log)
-        assert await landed(log) == [(1, "1"), (2, "2"), (3, "3")]
+        assert await stored_events(log) == [(1, "1"), (2, "2"), (3, "3")]
 
 
 async def test_in_flight_and_unknown_writes_are_resent_with_the_same_sequences():
-    async with world() as (device, log):
-        await device.put("a")
+    async with device_and_log() as (device, log):
+        await device.enqueue("a")
         in_flight = SequenceInFlightError(highest_seq=1, attempted_seq=1)
         log.on_write(Respond(in_flight), *[LoseRequest()] * 10)
         await device.queue.sync(log)
         assert {write.parts for write in log.writes} == {log.writes[0].parts}
         assert len(log.writes) == 12
-        assert await landed(log) == [(1, "a")]
+        assert await stored_events(log) == [(1, "a")]
 
 
 async def test_backoff_grows_to_a_cap_and_resets_when_the_network_returns():
-    async with world() as (device, log):
-        await device.put("a")
+    async with device_and_log() as (device, log):
+        await device.enqueue("a")
         log.is_down = True
         syncing = asyncio.create_task(device.queue.sync(log))
         await asyncio.sleep(600)
-        pauses = [fact["pause_s"] for fact in device.numbers("offline.held")]
+        pauses = [fields["pause_s"] for fields in device.fields_of("offline.held")]
         assert 0.25 <= pauses[0] <= 0.5
         assert pauses == sorted(pauses[:7]) + pauses[7:], "each longer than the one before"
         assert all(30 <= pause <= 60 for pause in pauses[8:])
@@ -105,16 +105,16 @@ async def test_backoff_grows_to_a_cap_and_resets_when_the_network_returns():
         device.queue.connected()
         await syncing
         assert sim_loop().time() - before < 0.1
-        assert await landed(log) == [(1, "a")]
+        assert await stored_events(log) == [(1, "a")]
 
 
 async def test_a_permanently_rejected_event_blocks_only_its_own_aggregate():
-    async with world() as (device, log):
-        await device.put("1", "2", "3")
-        await device.put("x", key=OTHERS)
+    async with device_and_log() as (device, log):
+        await device.enqueue("1", "2", "3")
+        await device.enqueue("x", key=OTHERS)
         rejection = InvalidWriteError("no such kind of note", code=2020)
 
-        class Picky:
+        class RejectingLog:
             def __getattr__(self, name):
                 return getattr(log, name)
 
@@ -123,31 +123,31 @@ async def test_a_permanently_rejected_event_blocks_only_its_own_aggregate():
                     raise rejection
                 return await log.write(write, timeout_s=timeout_s)
 
-        synced = await device.queue.sync(Picky())
-        assert await landed(log) == [(1, "1")]
-        assert await landed(log, OTHERS) == [(4, "x")]
+        synced = await device.queue.sync(RejectingLog())
+        assert await stored_events(log) == [(1, "1")]
+        assert await stored_events(log, OTHERS) == [(4, "x")]
         (blocked,) = synced.blocked
         assert blocked == Blocked(NOTES, 2, 2020, "no such kind of note", 2, False)
         assert synced.left == 2
-        await device.put("4")
-        assert (await device.queue.sync(Picky())).landed == 0
+        await device.enqueue("4")
+        assert (await device.queue.sync(RejectingLog())).landed == 0
         device.start()
         assert (await device.queue.status()).blocked[0].client_seq == 2, "it is durable"
         await device.queue.abandon(2, "the user said so")
-        await device.queue.sync(Picky())
-        assert await landed(log) == [(1, "1"), (3, "3"), (5, "4")]
+        await device.queue.sync(RejectingLog())
+        assert await stored_events(log) == [(1, "1"), (3, "3"), (5, "4")]
         assert (await device.queue.status()).abandoned == 1
 
 
 async def test_sync_resends_an_aggregates_events_after_the_aggregate_is_unblocked():
-    async with world() as (device, log):
-        await device.put("a")
+    async with device_and_log() as (device, log):
+        await device.enqueue("a")
         log.on_write(Respond(NotAllowedError("", code=10007)))
         assert len((await device.queue.sync(log)).blocked) == 1
         assert await device.queue.unblock(NOTES)
         assert not await device.queue.unblock(NOTES)
         await device.queue.sync(log)
-        assert await landed(log) == [(1, "a")]
+        assert await stored_events(log) == [(1, "a")]
 
 
 @pytest.mark.parametrize(
@@ -157,32 +157,32 @@ async def test_sync_retries_instead_of_blocking_when_the_server_does_not_recogni
     rejection,
 ):
     """A mistake in the server's configuration must not need an operator at every device."""
-    async with world() as (device, log):
-        await device.put("a")
+    async with device_and_log() as (device, log):
+        await device.enqueue("a")
         log.on_write(Respond(rejection))
         assert (await device.queue.sync(log)).blocked == ()
-        assert await landed(log) == [(1, "a")]
+        assert await stored_events(log) == [(1, "a")]
 
 
 async def test_sync_blocks_the_queued_events_of_an_aggregate_that_was_deleted_from_the_log():
-    async with world() as (device, log):
-        await device.put("a")
+    async with device_and_log() as (device, log):
+        await device.enqueue("a")
         await device.queue.sync(log)
         await log.delete(Delete(CLIENT, (DeletePart(NOTES, ANY, False, False),)))
-        await device.put("b")
+        await device.enqueue("b")
         (blocked,) = (await device.queue.sync(log)).blocked
         assert (blocked.client_seq, blocked.code) == (2, 2006)
 
 
 @pytest.mark.parametrize("may_read", [True, False])
 async def test_sync_looks_up_an_event_with_a_lost_response_before_it_reports_a_rejection(may_read):
-    async with world() as (device, log):
-        await device.put("a")
+    async with device_and_log() as (device, log):
+        await device.enqueue("a")
         log.on_write(LoseResponse())
         await device.queue.sync(log, timeout=0.2)
-        await device.put("b")
+        await device.enqueue("b")
 
-        class Revoked:
+        class RevokedLog:
             def read_all(self, read):
                 if not may_read:
                     raise NotAllowedError("not yours", code=10007)
@@ -191,15 +191,15 @@ async def test_sync_looks_up_an_event_with_a_lost_response_before_it_reports_a_r
             async def write(self, _write, *, timeout_s=None):
                 raise NotAllowedError("not yours", code=10007)
 
-        (blocked,) = (await device.queue.sync(Revoked())).blocked
+        (blocked,) = (await device.queue.sync(RevokedLog())).blocked
         assert (blocked.client_seq, blocked.is_outcome_unknown) == (
             (2, False) if may_read else (1, True)
         )
 
 
 async def test_sync_raises_on_a_version_conflict_and_keeps_the_event_queued():
-    async with world() as (device, log):
-        await device.put("a")
+    async with device_and_log() as (device, log):
+        await device.enqueue("a")
         log.on_write(Respond(VersionConflictError(expected=1, actual=2)))
         with pytest.raises(SendingFaultError):
             await device.queue.sync(log)
@@ -207,10 +207,10 @@ async def test_sync_raises_on_a_version_conflict_and_keeps_the_event_queued():
 
 
 async def test_sync_raises_if_the_log_rejects_a_sequence_as_taken_but_reports_a_lower_highest_sequence():
-    async with world() as (device, log):
-        await device.put("a", "b")
+    async with device_and_log() as (device, log):
+        await device.enqueue("a", "b")
         await device.queue.sync(log)
-        await device.put("c")
+        await device.enqueue("c")
         log.on_write(Respond(SequenceTakenError(highest_seq=2, attempted_seq=3)))
         with pytest.raises(SendingFaultError):
             await device.queue.sync(log)
@@ -218,13 +218,13 @@ async def test_sync_raises_if_the_log_rejects_a_sequence_as_taken_but_reports_a_
 
 
 async def test_sync_resends_events_one_by_one_if_a_rejection_omits_the_highest_sequence():
-    async with world() as (device, log):
-        await device.put("1", "2")
+    async with device_and_log() as (device, log):
+        await device.enqueue("1", "2")
         log.on_write(LoseResponse())
         await device.queue.sync(log, timeout=0.2)
-        await device.put("3")
+        await device.enqueue("3")
 
-        class Silent:
+        class LogWithoutHighestSequence:
             def __getattr__(self, name):
                 return getattr(log, name)
 
@@ -235,17 +235,17 @@ async def test_sync_resends_events_one_by_one_if_a_rejection_omits_the_highest_s
                     raise SequenceTakenError(highest_seq=None, attempted_seq=None) from taken
 
         log.writes.clear()
-        await device.queue.sync(Silent())
+        await device.queue.sync(LogWithoutHighestSequence())
         sent = [[event.client_seq for event in write.parts[0].events] for write in log.writes]
         assert sent == [[1, 2, 3], [1], [2, 3], [2], [3]]
-        assert await landed(log) == [(1, "1"), (2, "2"), (3, "3")]
+        assert await stored_events(log) == [(1, "1"), (2, "2"), (3, "3")]
 
 
 async def test_sync_batches_are_limited_by_event_count_and_by_bytes():
     limits = QueueLimits(run_events_max=3, run_bytes_max=10)
-    async with world(limits=limits) as (device, log):
-        await device.put("1", "2", "3", "4")
-        await device.put("a" * 6, "b" * 6, "c" * 40, "d", key=OTHERS)
+    async with device_and_log(limits=limits) as (device, log):
+        await device.enqueue("1", "2", "3", "4")
+        await device.enqueue("a" * 6, "b" * 6, "c" * 40, "d", key=OTHERS)
         await device.queue.sync(log)
         sizes = [(w.parts[0].key, len(w.parts[0].events)) for w in log.writes]
         assert [n for key, n in sizes if key == NOTES] == [3, 1]
@@ -253,20 +253,20 @@ async def test_sync_batches_are_limited_by_event_count_and_by_bytes():
 
 
 async def test_sync_commits_earlier_events_even_if_sending_a_later_event_always_breaks_the_connection():
-    async with world() as (device, log):
-        await device.put("1", "2", "large", "4")
+    async with device_and_log() as (device, log):
+        await device.enqueue("1", "2", "large", "4")
         for _ in range(2):
             log.on_write(Respond(OutcomeUnknownError("eof")))
         log.on_write(Pass(), Pass(), *[Respond(OutcomeUnknownError("eof"))] * 20)
         synced = await device.queue.sync(log, timeout=10)
-        assert await landed(log) == [(1, "1"), (2, "2")]
+        assert await stored_events(log) == [(1, "1"), (2, "2")]
         assert (synced.landed, synced.left) == (2, 2)
         assert f"event 3 of {NOTES}, sent alone with 5 bytes" in synced.last_error
 
 
 async def test_sync_retries_a_failed_log_read_when_confirming_an_unacknowledged_write():
-    async with world() as (device, log):
-        await device.put("a")
+    async with device_and_log() as (device, log):
+        await device.enqueue("a")
         log.on_write(LoseResponse())
         log.on_read(Respond(ConnectFailedError("")), Respond(ConnectFailedError("")))
         synced = await device.queue.sync(log)
@@ -275,15 +275,15 @@ async def test_sync_retries_a_failed_log_read_when_confirming_an_unacknowledged_
 
 
 async def test_sync_forever_sends_events_that_are_saved_while_it_runs():
-    async with world() as (device, log):
+    async with device_and_log() as (device, log):
         syncing = asyncio.create_task(device.queue.sync_forever(log))
         for value in "abc":
-            await device.put(value)
+            await device.enqueue(value)
             await asyncio.sleep(1)
             assert (await device.queue.status()).queued == 0
         syncing.cancel()
         await asyncio.wait([syncing])
-        assert await landed(log) == [(1, "a"), (2, "b"), (3, "c")]
+        assert await stored_events(log) == [(1, "a"), (2, "b"), (3, "c")]
 
 
 def test_a_sync_policy_whose_first_backoff_exceeds_its_maximum_backoff_raises_value_error():
@@ -292,16 +292,16 @@ def test_a_sync_policy_whose_first_backoff_exceeds_its_maximum_backoff_raises_va
 
 
 async def test_two_syncs_of_one_queue_send_each_event_once_and_in_order():
-    async with world() as (device, log):
-        await device.put("1", "2", "3", "4", "5")
+    async with device_and_log() as (device, log):
+        await device.enqueue("1", "2", "3", "4", "5")
         log.on_write(*[Respond(ConnectFailedError("no"))] * 3)
         first = asyncio.create_task(device.queue.sync(log))
         second = asyncio.create_task(device.queue.sync(log))
         await asyncio.sleep(0.1)
-        assert await device.put("6") == [6]
+        assert await device.enqueue("6") == [6]
         synced = [await first, await second]
         assert sum(one.landed for one in synced) == 6
-        assert await landed(log) == [(n, str(n)) for n in range(1, 7)]
+        assert await stored_events(log) == [(n, str(n)) for n in range(1, 7)]
         lowest = [write.parts[0].events[0].client_seq for write in log.writes]
         assert lowest[:4] == [1, 1, 1, 1], "nothing after 1 before 1 is settled"
 
@@ -310,13 +310,13 @@ async def test_two_syncs_of_one_queue_send_each_event_once_and_in_order():
 async def test_an_event_sent_but_not_marked_synced_before_a_crash_is_resent_and_commits_once(
     dies_at,
 ):
-    async with world(limits=QueueLimits(run_events_max=1)) as (device, log):
-        await device.put("1", "2", "3", "4", "5")
+    async with device_and_log(limits=QueueLimits(run_events_max=1)) as (device, log):
+        await device.enqueue("1", "2", "3", "4", "5")
         pauses = [log.pause("after_send") for _ in range(dies_at)]
         syncing = asyncio.create_task(device.queue.sync(log))
         for pause in pauses[:-1]:
             await pause.reached.wait()
-            pause.go_on()
+            pause.resume()
         await pauses[-1].reached.wait()
         syncing.cancel()
         await asyncio.wait([syncing])
@@ -324,15 +324,15 @@ async def test_an_event_sent_but_not_marked_synced_before_a_crash_is_resent_and_
         assert [entry.client_seq for _, entry in await device.queue.pending()] == list(
             range(dies_at, 6)
         )
-        await device.put("6")
+        await device.enqueue("6")
         await device.queue.sync(log)
-        assert await landed(log) == [(n, str(n)) for n in range(1, 7)]
-        assert device.numbers("offline.landed")[dies_at - 1]["how"] == "taken"
+        assert await stored_events(log) == [(n, str(n)) for n in range(1, 7)]
+        assert device.fields_of("offline.landed")[dies_at - 1]["how"] == "taken"
 
 
 async def test_an_event_whose_write_has_an_unknown_outcome_stays_queued():
-    async with world() as (device, log):
-        await device.put("a")
+    async with device_and_log() as (device, log):
+        await device.enqueue("a")
         log.on_write(*[Respond(OutcomeUnknownError(reason)) for reason in ("server", "closing")])
         synced = await device.queue.sync(log, timeout=0.2)
         assert (synced.landed, synced.left) == (0, 1)

@@ -11,7 +11,7 @@ from landed.log.errors import SequenceTakenError
 from landed.log.model import ANY, Event, Write
 from landed.log.offline.models import SequenceOrderError
 from tests.log.commands.scenarios.faulty_log import LoseResponse
-from tests.log.offline.devices import CLIENT, NOTES, landed, world
+from tests.log.offline.devices import CLIENT, NOTES, device_and_log, stored_events
 
 VALUES = ("a", "b", "c")
 
@@ -37,7 +37,7 @@ def outbox() -> sqlite3.Connection:
     return sql
 
 
-def world_of(sequence_of):
+def outbox_worker(sequence_of):
     """An outbox worker that numbers rows as configured. Each call of the returned function is a new process."""
 
     def make_state():
@@ -76,11 +76,11 @@ async def by_row(log, row, memory):
     return Sequence.from_row(row)
 
 
-@pytest.mark.parametrize("right", [by_stream, by_upstream, by_row])
+@pytest.mark.parametrize("sequence_of", [by_stream, by_upstream, by_row])
 async def test_each_built_in_way_to_derive_client_sequences_yields_the_same_numbers_after_a_restart(
-    right,
+    sequence_of,
 ):
-    assert await assert_restart_stable(world_of(right)) >= 2 * len(VALUES)
+    assert await assert_restart_stable(outbox_worker(sequence_of)) >= 2 * len(VALUES)
 
 
 async def test_assert_restart_stable_fails_for_sequences_from_an_in_memory_counter():
@@ -99,13 +99,13 @@ async def test_assert_restart_stable_fails_for_sequences_from_an_in_memory_count
                 ).fetchall():
                     counter += 1
                     event = Event.new(1, row["value"].encode(), client_seq=counter, event_id=None)
-                    fits = False
-                    while not fits:
+                    is_written = False
+                    while not is_written:
                         try:
                             await log.write(
                                 Write.to(NOTES, [event], client_id=CLIENT, expected_version=ANY)
                             )
-                            fits = True
+                            is_written = True
                         except SequenceTakenError:
                             counter += 1  # "it is taken, so take the next one"
                             event = event._replace(client_seq=counter)
@@ -121,7 +121,7 @@ async def test_assert_restart_stable_fails_for_sequences_from_an_in_memory_count
 
 
 async def test_assert_restart_stable_fails_for_a_worker_that_loses_events_or_sends_nothing():
-    def forgetful():
+    def lossy_worker():
         waiting = list(VALUES)
 
         def start():
@@ -140,7 +140,7 @@ async def test_assert_restart_stable_fails_for_a_worker_that_loses_events_or_sen
         return start
 
     with pytest.raises(AssertionError, match="missing"):
-        await assert_restart_stable(forgetful)
+        await assert_restart_stable(lossy_worker)
 
     async def idle(log):
         pass
@@ -158,7 +158,7 @@ def test_constructing_a_client_sequence_object_directly_from_an_int_raises_type_
 
 
 async def test_the_sequenced_writer_rejects_a_plain_int_as_a_sequence():
-    async with world() as (_, log):
+    async with device_and_log() as (_, log):
         writer = SequencedWriter(log, client_id=CLIENT)
         with pytest.raises(TypeError, match="must be a Sequence"):
             await writer.write(NOTES, 1, b"a", sequence=1, event_id=event_id("a"))
@@ -185,7 +185,7 @@ def test_an_allocated_sequence_commits_or_rolls_back_with_the_callers_transactio
 
 
 async def test_the_sequenced_writer_deduplicates_a_retry_and_rejects_a_sequence_reused_for_another_event():
-    async with world() as (_, log):
+    async with device_and_log() as (_, log):
         writer = SequencedWriter(log, client_id=CLIENT)
 
         async def write(number, value):
@@ -206,4 +206,4 @@ async def test_the_sequenced_writer_deduplicates_a_retry_and_rejects_a_sequence_
             await write(3, "b")
         with pytest.raises(SequenceOrderError):
             await write(2, "b")
-        assert await landed(log) == [(1, "a"), (3, "c")]
+        assert await stored_events(log) == [(1, "a"), (3, "c")]

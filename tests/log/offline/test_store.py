@@ -19,28 +19,30 @@ from landed.log import DeviceQueue
 from landed.log.errors import MalformedWriteError, RequestTooLargeError
 from landed.log.offline.models import EventIdReusedError, QueueError, QueueFullError, QueueLimits
 from landed.log.offline.store import QueueStore, list_blocked_events
-from tests.log.offline.devices import CLIENT, NOTES, OTHERS, landed, world
+from tests.log.offline.devices import CLIENT, NOTES, OTHERS, device_and_log, stored_events
 
 
 def test_an_enqueued_event_commits_or_rolls_back_together_with_the_applications_rows(tmp_path):
     with DeviceQueue.open(tmp_path / "q.db") as queue:
-        queue.save(lambda saving: saving.execute("CREATE TABLE view (text TEXT)"))
+        queue.save(lambda transaction: transaction.execute("CREATE TABLE view (text TEXT)"))
 
-        def fail(saving):
-            saving.enqueue(NOTES, 1, b"lost")
-            saving.execute("INSERT INTO view VALUES ('lost')")
+        def fail(transaction):
+            transaction.enqueue(NOTES, 1, b"lost")
+            transaction.execute("INSERT INTO view VALUES ('lost')")
             raise KeyError("before commit")
 
         with pytest.raises(KeyError):
             queue.save(fail)
 
-        def work(saving):
-            saved = saving.enqueue(NOTES, 1, b"kept")
-            saving.execute("INSERT INTO view VALUES ('kept')")
+        def work(transaction):
+            saved = transaction.enqueue(NOTES, 1, b"kept")
+            transaction.execute("INSERT INTO view VALUES ('kept')")
             return saved
 
         assert queue.save(work).client_seq == 1, "a number that was rolled back was never given"
-        rows = queue.save(lambda saving: saving.execute("SELECT text FROM view").fetchall())
+        rows = queue.save(
+            lambda transaction: transaction.execute("SELECT text FROM view").fetchall()
+        )
         assert rows == [("kept",)]
         assert [entry.value for _, entry in queue.pending()] == [b"kept"]
 
@@ -65,22 +67,22 @@ def test_sql_that_lowers_or_deletes_the_queues_sequence_counter_is_rejected(tmp_
         queue.enqueue(NOTES, 1, b"a")
         for statement in ("UPDATE counter SET next_seq = 1", "DELETE FROM counter"):
             with pytest.raises(sqlite3.IntegrityError):
-                queue.save(lambda saving, s=statement: saving.execute(s))
+                queue.save(lambda transaction, s=statement: transaction.execute(s))
         assert queue.status().next_seq == 2
 
 
 async def test_sequences_are_not_reused_after_synced_events_are_pruned():
-    async with world() as (device, log):
-        await device.put("a", "b", "c")
+    async with device_and_log() as (device, log):
+        await device.enqueue("a", "b", "c")
         await device.queue.sync(log)
         assert await device.queue.prune() == 3
         device.start()
         status = await device.queue.status()
         assert (status.synced, status.queued, status.pruned_seq) == (0, 0, 3)
         assert status.client_id == CLIENT
-        assert await device.put("d") == [4]
+        assert await device.enqueue("d") == [4]
         await device.queue.sync(log)
-        assert await landed(log) == [(1, "a"), (2, "b"), (3, "c"), (4, "d")]
+        assert await stored_events(log) == [(1, "a"), (2, "b"), (3, "c"), (4, "d")]
 
 
 def test_enqueuing_an_event_id_again_is_idempotent_and_raises_if_the_content_differs(tmp_path):
@@ -96,7 +98,7 @@ def test_enqueuing_an_event_id_again_is_idempotent_and_raises_if_the_content_dif
 
 
 async def test_enqueuing_a_synced_event_id_again_has_no_effect_within_the_window():
-    async with world(limits=QueueLimits(remembered_ids_max=2)) as (device, log):
+    async with device_and_log(limits=QueueLimits(remembered_ids_max=2)) as (device, log):
         ids = [(await device.queue.enqueue(NOTES, 1, b"%d" % n)).event_id for n in range(3)]
         await device.queue.sync(log)
         assert await device.queue.prune() == 3
@@ -118,7 +120,7 @@ def test_the_offline_queue_rejects_an_invalid_event_without_using_up_a_sequence(
 
 async def test_a_full_queue_rejects_saves_until_a_sync_frees_space():
     limits = QueueLimits(disk_bytes_max=512 * 1024)
-    async with world(limits=limits) as (device, log):
+    async with device_and_log(limits=limits) as (device, log):
         saved = 0
         while not (await device.queue.status()).used_bytes > limits.disk_bytes_max - 4_200:
             await device.queue.enqueue(NOTES, 1, b"x" * 4_000)
@@ -136,12 +138,12 @@ async def test_a_full_queue_rejects_saves_until_a_sync_frees_space():
 
 def test_a_save_that_exceeds_the_disk_limit_is_rolled_back_entirely(tmp_path):
     with DeviceQueue.open(tmp_path / "q.db", disk_bytes_max=512 * 1024) as queue:
-        queue.save(lambda saving: saving.execute("CREATE TABLE view (blob BLOB)"))
+        queue.save(lambda transaction: transaction.execute("CREATE TABLE view (blob BLOB)"))
 
-        def work(saving):
-            saving.enqueue(NOTES, 1, b"a")
+        def work(transaction):
+            transaction.enqueue(NOTES, 1, b"a")
             for _ in range(100):
-                saving.execute("INSERT INTO view VALUES (zeroblob(10000))")
+                transaction.execute("INSERT INTO view VALUES (zeroblob(10000))")
 
         with pytest.raises(QueueFullError):
             queue.save(work)
@@ -178,16 +180,16 @@ def test_opening_a_file_that_is_not_an_offline_queue_raises_and_leaves_it_unchan
 def test_a_save_callback_cannot_commit_nest_a_transaction_or_be_async(tmp_path):
     with DeviceQueue.open(tmp_path / "q.db") as queue:
         with pytest.raises(QueueError, match="transaction is already open"):
-            queue.save(lambda saving: queue.enqueue(NOTES, 1, b"a"))
+            queue.save(lambda transaction: queue.enqueue(NOTES, 1, b"a"))
         with pytest.raises(QueueError, match="executed COMMIT or ROLLBACK"):
-            queue.save(lambda saving: saving.execute("COMMIT"))
+            queue.save(lambda transaction: transaction.execute("COMMIT"))
 
-        async def wait(saving):
+        async def wait(transaction):
             pass
 
         with pytest.raises(ConfigurationError, match="synchronous function"):
             queue.save(wait)
-        kept = queue.save(lambda saving: saving)
+        kept = queue.save(lambda transaction: transaction)
         with pytest.raises(QueueError, match="has ended"):
             kept.enqueue(NOTES, 1, b"a")
 
@@ -207,12 +209,12 @@ def test_the_blocking_queue_api_syncs_events_to_the_log(tmp_path):
 @pytest.mark.parametrize("point", ["before commit", "after commit", "after send", "after ack"])
 async def test_a_crash_during_save_or_sync_loses_and_renumbers_no_saved_event(point):
     """A real process is killed in tests/system."""
-    async with world() as (device, log):
-        saved = await device.put("1", "2")
+    async with device_and_log() as (device, log):
+        saved = await device.enqueue("1", "2")
         if point == "before commit":
 
-            def work(saving):
-                saving.enqueue(NOTES, 1, b"never saved")
+            def work(transaction):
+                transaction.enqueue(NOTES, 1, b"never saved")
                 raise KeyboardInterrupt
 
             with pytest.raises(KeyboardInterrupt):
@@ -239,22 +241,22 @@ async def test_a_crash_during_save_or_sync_loses_and_renumbers_no_saved_event(po
             assert calls[-1] is not None
         device.start()
         assert [entry.client_seq for _, entry in await device.queue.pending()] == saved
-        saved += await device.put("3")
+        saved += await device.enqueue("3")
         await device.queue.sync(log)
         device.start()
         await device.queue.sync(log)
-        assert await landed(log) == [(1, "1"), (2, "2"), (3, "3")]
+        assert await stored_events(log) == [(1, "1"), (2, "2"), (3, "3")]
         assert saved == [1, 2, 3]
 
 
 async def test_sync_marks_queued_events_as_attempted_before_it_sends_them():
-    async with world() as (device, log):
-        await device.put("1")
+    async with device_and_log() as (device, log):
+        await device.enqueue("1")
         pause = log.pause("before_send")
         syncing = asyncio.create_task(device.queue.sync(log))
         await pause.reached.wait()
         assert (await device.queue.status()).attempted == 1
-        pause.go_on()
+        pause.resume()
         await syncing
 
 

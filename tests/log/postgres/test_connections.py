@@ -19,7 +19,7 @@ from landed.log.postgres.dsn import parse_dsn
 from landed.log.postgres.failures import TransactionPhase
 
 pytestmark = pytest.mark.real_loop
-END_ALL = (
+TERMINATE_OTHER_SESSIONS = (
     "SELECT pg_terminate_backend(pid, 5000) FROM pg_stat_activity"
     " WHERE datname = current_database() AND pid <> pg_backend_pid()"
 )
@@ -106,8 +106,8 @@ async def test_a_retryable_query_succeeds_after_all_pooled_connections_were_term
     async with opened(postgres_url, size=3) as connections:
         await asyncio.gather(*[run(connections, "SELECT pg_sleep(0.05)") for _ in range(3)])
         assert len(connections._idle) == 3
-        with psycopg.connect(parse_dsn(postgres_url).conninfo, autocommit=True) as third:
-            third.execute(END_ALL)
+        with psycopg.connect(parse_dsn(postgres_url).conninfo, autocommit=True) as admin:
+            admin.execute(TERMINATE_OTHER_SESSIONS)
         assert await run(connections, "SELECT 1", is_repeatable=True) == (1,)
         assert len(connections._idle) == 1
 
@@ -117,8 +117,8 @@ async def test_a_commit_on_a_terminated_connection_raises_an_unknown_outcome_wit
 ) -> None:
     async with opened(postgres_url, size=3) as connections:
         await asyncio.gather(*[run(connections, "SELECT pg_sleep(0.05)") for _ in range(3)])
-        with psycopg.connect(parse_dsn(postgres_url).conninfo, autocommit=True) as third:
-            third.execute(END_ALL)
+        with psycopg.connect(parse_dsn(postgres_url).conninfo, autocommit=True) as admin:
+            admin.execute(TERMINATE_OTHER_SESSIONS)
         with pytest.raises(StorageError) as lost:
             await run(connections, "SELECT 1", phase=TransactionPhase.COMMITTING)
         assert not lost.value.is_outcome_known

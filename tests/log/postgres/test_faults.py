@@ -30,7 +30,7 @@ def connection(postgres_url: str) -> Iterator[psycopg.Connection[Any]]:
         yield opened
 
 
-def failing(connection: psycopg.Connection[Any], *statements: str) -> psycopg.Error:
+def capture_error(connection: psycopg.Connection[Any], *statements: str) -> psycopg.Error:
     *before, last = statements
     with suppress(psycopg.Error):
         for statement in before:
@@ -56,7 +56,7 @@ def failing(connection: psycopg.Connection[Any], *statements: str) -> psycopg.Er
 def test_an_ordinary_postgres_error_response_has_a_known_outcome_even_during_commit(
     connection, statements, kind
 ) -> None:
-    error = failing(connection, *statements)
+    error = capture_error(connection, *statements)
     assert {classify_error(error, phase).kind for phase in (WORKING, COMMITTING)} == {kind}
     assert storage_error(error, COMMITTING).is_outcome_known
 
@@ -64,14 +64,16 @@ def test_an_ordinary_postgres_error_response_has_a_known_outcome_even_during_com
 def test_postgres_sqlstate_08007_during_commit_is_classified_as_an_unknown_outcome(
     connection,
 ) -> None:
-    error = failing(connection, "DO $$ BEGIN RAISE EXCEPTION 'x' USING ERRCODE = '08007'; END $$")
+    error = capture_error(
+        connection, "DO $$ BEGIN RAISE EXCEPTION 'x' USING ERRCODE = '08007'; END $$"
+    )
     assert classify_error(error, COMMITTING).kind is FailureKind.UNKNOWN
 
 
 def test_a_terminated_postgres_session_is_an_unknown_outcome_only_during_a_commit(
     connection,
 ) -> None:
-    error = failing(connection, "SELECT pg_terminate_backend(pg_backend_pid())")
+    error = capture_error(connection, "SELECT pg_terminate_backend(pg_backend_pid())")
     assert (error.sqlstate, classify_error(error, COMMITTING).kind) == (
         "57P01",
         FailureKind.UNKNOWN,
@@ -79,7 +81,7 @@ def test_a_terminated_postgres_session_is_an_unknown_outcome_only_during_a_commi
     assert classify_error(error, WORKING).kind is FailureKind.NOT_SENT
     assert not storage_error(error, COMMITTING).is_outcome_known
     assert storage_error(error, WORKING).is_outcome_known
-    after = failing(connection, "SELECT 1")
+    after = capture_error(connection, "SELECT 1")
     assert classify_error(after, WORKING).kind is FailureKind.NOT_SENT
 
 
@@ -94,7 +96,7 @@ def test_an_idle_session_timeout_during_commit_counts_as_not_committed(connectio
             ).fetchone()
             if left == (0,):
                 break
-    error = failing(connection, "COMMIT")
+    error = capture_error(connection, "COMMIT")
     assert (error.sqlstate, classify_error(error, COMMITTING).kind) == (
         "25P03",
         FailureKind.NOT_SENT,

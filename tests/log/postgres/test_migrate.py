@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from landed._internal.errors import IncompatibleStorageError, StorageError
-from landed.log.postgres import migrations as room
+from landed.log.postgres import migrations
 from landed.log.postgres.dsn import parse_dsn
 from landed.log.postgres.migrations import Migration, migrate
 from landed.log.postgres.settings import (
@@ -49,10 +49,10 @@ def test_a_failed_migration_step_is_rolled_back(postgres_url: str) -> None:
 def test_waiting_for_another_migration_times_out(
     postgres_url: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(room, "LOCK_WAIT", "50ms")
+    monkeypatch.setattr(migrations, "LOCK_WAIT", "50ms")
     dsn = parse_dsn(postgres_url)
     with open_connection(dsn) as slow, open_connection(dsn) as other, slow.transaction():
-        slow.execute("SELECT pg_advisory_xact_lock(%s)", (room.LOCK_KEY,))
+        slow.execute("SELECT pg_advisory_xact_lock(%s)", (migrations.LOCK_KEY,))
         with pytest.raises(StorageError, match="lock timed out"):
             migrate(other, "a", STEPS)
 

@@ -24,8 +24,8 @@ from tests.log.commands.scenarios.snapshots import SNAPSHOT, SnapshotAccounts
 
 ACCOUNT = UUID(int=3)
 KEY = account_key(ACCOUNT)
-SERVICE, OLD, FOREIGNER = (ClientId(UUID(int=n)) for n in (10, 11, 12))
-OURS = OwnWrites(SERVICE, frozenset({SERVICE, OLD}), life_ms=100_000)
+SERVICE, OLD, OTHER_CLIENT = (ClientId(UUID(int=n)) for n in (10, 11, 12))
+OWN_WRITES = OwnWrites(SERVICE, frozenset({SERVICE, OLD}), life_ms=100_000)
 FRESH = View(KEY, 0, 0, 0, 0, 0, None)
 
 
@@ -48,20 +48,20 @@ def _batch(
 def _fold(
     batches: list[Batch], view: View[int] = FRESH, event_id: EventId | None = None
 ) -> FoldedPage[int]:
-    folded = fold_page(view, batches, domain=Accounts(), own_writes=OURS, event_id=event_id)
+    folded = fold_page(view, batches, domain=Accounts(), own_writes=OWN_WRITES, event_id=event_id)
     assert isinstance(folded, FoldedPage)
     return folded
 
 
 def test_only_events_with_the_current_client_id_advance_the_projections_client_sequence() -> None:
-    batches = [_batch(1, seq=3), _batch(2, by=FOREIGNER, seq=900), _batch(3, by=OLD, seq=800)]
+    batches = [_batch(1, seq=3), _batch(2, by=OTHER_CLIENT, seq=900), _batch(3, by=OLD, seq=800)]
     assert _fold(batches).step.client_seq == 3
 
 
 def test_a_stored_command_results_lifetime_is_measured_by_the_logs_event_timestamps() -> None:
     batches = [_batch(1, ms=0), _batch(2, ms=60_000), _batch(3, ms=99_999), _batch(4, ms=100_000)]
-    lives = {e.event_id: e.life_ms for e in _fold(batches).step.entries}
-    assert lives == {_id(2): 60_000, _id(3): 99_999, _id(4): 100_000}
+    lifetimes = {e.event_id: e.life_ms for e in _fold(batches).step.entries}
+    assert lifetimes == {_id(2): 60_000, _id(3): 99_999, _id(4): 100_000}
 
 
 def test_a_stored_command_results_expiry_uses_the_newest_log_timestamp_the_projection_has_seen() -> (
@@ -74,8 +74,8 @@ def test_a_stored_command_results_expiry_uses_the_newest_log_timestamp_the_proje
 
 def test_out_of_order_server_timestamps_do_not_extend_a_stored_results_lifetime() -> None:
     batches = [_batch(1, ms=100_400), _batch(2, ms=100_000)]
-    lives = [entry.life_ms for entry in _fold(batches).step.entries]
-    assert lives == [100_000, 99_600]
+    lifetimes = [entry.life_ms for entry in _fold(batches).step.entries]
+    assert lifetimes == [100_000, 99_600]
     alone = _fold([_batch(1, ms=400)], FRESH._replace(newest_ms=0)).step.entries[0]
     assert alone.life_ms == 100_000
 
@@ -94,7 +94,8 @@ def test_folding_events_with_a_missing_version_returns_a_version_gap_instead_of_
 ) -> None:
     batches = [_batch(version) for version in versions]
     assert isinstance(
-        fold_page(FRESH, batches, domain=Accounts(), own_writes=OURS, event_id=None), VersionGap
+        fold_page(FRESH, batches, domain=Accounts(), own_writes=OWN_WRITES, event_id=None),
+        VersionGap,
     )
 
 
@@ -124,7 +125,7 @@ def test_projecting_events_in_two_steps_gives_the_same_state_as_in_one(
 
 def _snapshot(version: int, balance: int) -> Batch:
     event = Event.new(SNAPSHOT, b"%d" % balance, client_seq=1, event_id=None)
-    return Batch(version, FOREIGNER, None, 0, (event,))
+    return Batch(version, OTHER_CLIENT, None, 0, (event,))
 
 
 def test_a_projection_resumes_after_a_trim_only_if_the_first_remaining_event_is_a_snapshot() -> (

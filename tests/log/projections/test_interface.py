@@ -17,7 +17,7 @@ DOMAIN = Accounts()
 CLIENT = ClientId(UUID(int=77))
 
 
-class HandClock:
+class FakeClock:
     """Stands still until it is moved."""
 
     def __init__(self) -> None:
@@ -31,12 +31,12 @@ class HandClock:
 
 
 @pytest.fixture
-def clock() -> HandClock:
-    return HandClock()
+def clock() -> FakeClock:
+    return FakeClock()
 
 
 @pytest.fixture(params=["memory", "postgres"])
-def projection(request: pytest.FixtureRequest, clock: HandClock) -> Projection[int]:
+def projection(request: pytest.FixtureRequest, clock: FakeClock) -> Projection[int]:
     if request.param == "memory":
         return MemoryProjection(clock=clock)
     states = request.getfixturevalue("shared_states")
@@ -60,19 +60,19 @@ def step(
     **changes: Any,
 ) -> Advance[int]:
     entries = tuple(
-        ResultEntry(id_of(n), RecordedResult(version * 10, version, b"f"), life)
-        for n, life in recorded_results
+        ResultEntry(id_of(n), RecordedResult(version * 10, version, b"f"), lifetime_ms)
+        for n, lifetime_ms in recorded_results
     )
     made = Advance(key(number), base, version * 10, version, version, 5, entries)
     return made._replace(**changes)
 
 
-async def met(projection: Projection[int], *, log: int = 1, epoch: int = 0) -> Projection[int]:
+async def bind(projection: Projection[int], *, log: int = 1, epoch: int = 0) -> Projection[int]:
     await projection.bind_log(log_id=UUID(int=log), restore_epoch=epoch)
     return projection
 
 
-async def look(projection: Projection[int], number: int = 1, event: int = 1) -> View[int]:
+async def load_view(projection: Projection[int], number: int = 1, event: int = 1) -> View[int]:
     (view,) = await projection.load((key(number),), id_of(event), DOMAIN)
     return view
 
@@ -80,20 +80,20 @@ async def look(projection: Projection[int], number: int = 1, event: int = 1) -> 
 async def test_a_projection_returns_a_stored_result_until_the_moment_it_expires(
     projection, clock
 ) -> None:
-    await (await met(projection)).advance(step())
+    await (await bind(projection)).advance(step())
     clock.now_ms += 99.9
-    assert (await look(projection)).recorded is not None
+    assert (await load_view(projection)).recorded is not None
     clock.now_ms += 0.1
-    view = await look(projection)
+    view = await load_view(projection)
     assert (view.recorded, view.version) == (None, 1)
 
 
 async def test_an_outdated_projection_update_stores_its_results_without_lowering_the_version(
     projection,
 ) -> None:
-    await (await met(projection)).advance(step(version=5))
+    await (await bind(projection)).advance(step(version=5))
     assert await projection.advance(step(version=3, recorded_results=((2, 50.0),)))
-    view = await look(projection, event=2)
+    view = await load_view(projection, event=2)
     assert (view.version, view.state) == (5, 50)
     assert view.recorded == RecordedResult(30, 3, b"f")
 
@@ -101,21 +101,21 @@ async def test_an_outdated_projection_update_stores_its_results_without_lowering
 async def test_a_projection_ignores_an_update_that_starts_beyond_its_current_version(
     projection,
 ) -> None:
-    await met(projection)
+    await bind(projection)
     assert not await projection.advance(step(base=1, version=2))
-    assert (await look(projection)) == View(key(1), 0, 0, 0, 0, 0, None)
+    assert (await load_view(projection)) == View(key(1), 0, 0, 0, 0, 0, None)
     await projection.advance(step())
     assert not await projection.advance(step(base=2, version=3, recorded_results=((2, 50.0),)))
-    view = await look(projection, event=2)
+    view = await load_view(projection, event=2)
     assert (view.version, view.recorded) == (1, None)
 
 
 async def test_a_projection_stores_a_writes_result_even_if_it_is_already_at_a_later_version(
     projection,
 ) -> None:
-    await (await met(projection)).advance(step(version=5, recorded_results=()))
+    await (await bind(projection)).advance(step(version=5, recorded_results=()))
     await projection.record([step(base=2, version=3)])
-    view = await look(projection)
+    view = await load_view(projection)
     assert view.version == 5
     assert view.recorded == RecordedResult(30, 3, b"f")
 
@@ -123,45 +123,45 @@ async def test_a_projection_stores_a_writes_result_even_if_it_is_already_at_a_la
 async def test_recording_a_write_advances_a_projection_only_from_the_immediately_preceding_version(
     projection,
 ) -> None:
-    await (await met(projection)).record([step(base=0, version=1)])
-    assert (await look(projection)).version == 1
+    await (await bind(projection)).record([step(base=0, version=1)])
+    assert (await load_view(projection)).version == 1
     await projection.record([step(base=1, version=7)])
-    assert (await look(projection)).version == 1
+    assert (await load_view(projection)).version == 1
     await projection.record([step(base=2, version=3)])
-    assert (await look(projection)).version == 1
+    assert (await load_view(projection)).version == 1
     await projection.record([step(base=1, version=2)])
-    assert (await look(projection)).version == 2
+    assert (await load_view(projection)).version == 2
     await projection.record([step(2, base=0, version=3)])
-    assert (await look(projection, 2)).version == 0
+    assert (await load_view(projection, 2)).version == 0
 
 
 async def test_merging_results_keeps_the_higher_version_and_the_later_expiry(
     projection, clock
 ) -> None:
-    await (await met(projection)).advance(step(version=2, recorded_results=((1, 100.0),)))
+    await (await bind(projection)).advance(step(version=2, recorded_results=((1, 100.0),)))
     await projection.advance(step(base=2, version=3, recorded_results=((1, 10.0),)))
     clock.now_ms += 50.0
-    assert (await look(projection)).recorded == RecordedResult(30, 3, b"f")
+    assert (await load_view(projection)).recorded == RecordedResult(30, 3, b"f")
     await projection.advance(step(version=1, recorded_results=((1, 500.0),)))
     clock.now_ms += 400.0
-    assert (await look(projection)).recorded == RecordedResult(30, 3, b"f")
+    assert (await load_view(projection)).recorded == RecordedResult(30, 3, b"f")
 
 
 async def test_a_projection_stores_the_maximum_unsigned_64_bit_sequence_and_timestamp(
     projection,
 ) -> None:
     top = 2**64 - 1
-    await (await met(projection)).record([step(client_seq=top, newest_ms=top)])
+    await (await bind(projection)).record([step(client_seq=top, newest_ms=top)])
     await projection.raise_floor(key(), top)
-    view = await look(projection)
+    view = await load_view(projection)
     assert (view.client_seq, view.client_seq_floor, view.newest_ms) == (top, top, top)
 
 
 async def test_a_projection_never_lowers_an_aggregates_minimum_client_sequence(projection) -> None:
-    await (await met(projection)).advance(step())
+    await (await bind(projection)).advance(step())
     await projection.raise_floor(key(), 40)
     await projection.raise_floor(key(), 30)
-    view = await look(projection)
+    view = await load_view(projection)
     assert (view.client_seq, view.client_seq_floor, view.version) == (1, 40, 1)
 
 
@@ -169,7 +169,7 @@ async def test_a_projection_never_lowers_an_aggregates_minimum_client_sequence(p
 async def test_a_projection_discards_its_state_when_the_event_log_is_replaced_or_restored(
     projection, log, epoch, version
 ) -> None:
-    await (await met(projection)).advance(step())
-    await met(projection, log=log, epoch=epoch)
-    view = await look(projection)
+    await (await bind(projection)).advance(step())
+    await bind(projection, log=log, epoch=epoch)
+    view = await load_view(projection)
     assert (view.version, view.recorded is None) == (version, version == 0)

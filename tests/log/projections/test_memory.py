@@ -13,7 +13,7 @@ from landed.log.projections.memory import MemoryProjection
 DOMAIN = Accounts()
 
 
-class HandClock:
+class FakeClock:
     """Stands still until it is moved."""
 
     def __init__(self) -> None:
@@ -42,40 +42,42 @@ def _step(
     recorded_results: tuple[tuple[int, float], ...] = ((1, 100.0),),
 ) -> Advance[int]:
     entries = tuple(
-        ResultEntry(_id(n), RecordedResult(version * 10, version, b"f"), life)
-        for n, life in recorded_results
+        ResultEntry(_id(n), RecordedResult(version * 10, version, b"f"), lifetime_ms)
+        for n, lifetime_ms in recorded_results
     )
     return Advance(_key(number), base, version * 10, version, version, 5, entries)
 
 
-async def _look(projection: MemoryProjection[int], number: int = 1, event: int = 1) -> View[int]:
+async def _load_view(
+    projection: MemoryProjection[int], number: int = 1, event: int = 1
+) -> View[int]:
     (view,) = await projection.load((_key(number),), _id(event), DOMAIN)
     return view
 
 
 async def test_the_memory_projection_evicts_the_least_recently_used_aggregate() -> None:
-    projection: MemoryProjection[int] = MemoryProjection(aggregates_max=2, clock=HandClock())
+    projection: MemoryProjection[int] = MemoryProjection(aggregates_max=2, clock=FakeClock())
     await projection.advance(_step(1))
     await projection.advance(_step(2))
-    await _look(projection, 1)
+    await _load_view(projection, 1)
     await projection.advance(_step(3))
     assert len(projection) == 2
-    assert [(await _look(projection, n)).version for n in (1, 2, 3)] == [1, 0, 1]
+    assert [(await _load_view(projection, n)).version for n in (1, 2, 3)] == [1, 0, 1]
 
 
 async def test_the_memory_projection_evicts_an_aggregate_together_with_its_stored_results() -> None:
-    projection: MemoryProjection[int] = MemoryProjection(aggregates_max=1, clock=HandClock())
+    projection: MemoryProjection[int] = MemoryProjection(aggregates_max=1, clock=FakeClock())
     await projection.advance(_step(1))
     await projection.advance(_step(2))
-    assert (await _look(projection, 1)).recorded is None
+    assert (await _load_view(projection, 1)).recorded is None
     assert not await projection.advance(_step(1, base=1, version=2)), "the catch-up starts over"
-    assert (await _look(projection, 1)).version == 0
+    assert (await _load_view(projection, 1)).version == 0
     await projection.record([_step(1, base=1, version=2)])
-    assert (await _look(projection, 1)).version == 0, "no tail on an empty state"
+    assert (await _load_view(projection, 1)).version == 0, "no tail on an empty state"
 
 
 async def test_the_memory_projection_discards_expired_results_as_new_ones_are_stored() -> None:
-    clock = HandClock()
+    clock = FakeClock()
     projection: MemoryProjection[int] = MemoryProjection(clock=clock)
     for number in range(10_000):
         await projection.advance(

@@ -20,7 +20,7 @@ from landed.log.postgres.dsn import parse_dsn
 from landed.log.projections.base import RecordedResult, ResultEntry
 from landed.log.projections.postgres import store
 from landed.log.projections.postgres.store import rebuild
-from tests.log.projections.test_interface import CLIENT, DOMAIN, id_of, key, look, met, step
+from tests.log.projections.test_interface import CLIENT, DOMAIN, bind, id_of, key, load_view, step
 
 CONFIG = {"windowSeconds": 90.0}
 
@@ -70,7 +70,7 @@ async def test_the_postgres_projection_uses_one_sql_statement_per_load_or_update
         traced = Traced(postgres_url, file)
         projection = open_on(postgres_url, connections=traced)
         await stack.enter_async_context(projection.running())
-        await met(projection)
+        await bind(projection)
         traced.statements()
         entries = tuple(ResultEntry(id_of(n), RecordedResult(1, 1, b"f"), 9e4) for n in range(100))
         for number in range(1, 8):  # past the point at which the driver prepares them
@@ -90,9 +90,9 @@ async def test_a_concurrent_reader_sees_a_projections_version_and_stored_result_
 ) -> None:
     async with AsyncExitStack() as stack:
         writer, reader = [open_on(postgres_url) for _ in range(2)]
-        for one in (writer, reader):
-            await stack.enter_async_context(one.running())
-            await met(one)
+        for replica in (writer, reader):
+            await stack.enter_async_context(replica.running())
+            await bind(replica)
         last = 150
 
         async def write() -> None:
@@ -103,15 +103,15 @@ async def test_a_concurrent_reader_sees_a_projections_version_and_stored_result_
                 )
 
         async def watch() -> int:
-            looks, version = 0, 0
+            reads, version = 0, 0
             while version < last:
-                view = await look(reader, event=version + 1)
+                view = await load_view(reader, event=version + 1)
                 assert view.version <= version or view.recorded is not None
-                looks, version = looks + 1, max(version, view.version)
-            return looks
+                reads, version = reads + 1, max(version, view.version)
+            return reads
 
-        _, looks = await asyncio.gather(write(), watch())
-        assert looks > 1
+        _, reads = await asyncio.gather(write(), watch())
+        assert reads > 1
 
 
 @pytest.mark.real_loop
@@ -120,9 +120,9 @@ async def test_replicas_that_project_the_same_events_concurrently_store_equal_ro
 ) -> None:
     async with AsyncExitStack() as stack:
         replicas = [open_on(postgres_url) for _ in range(3)]
-        for one in replicas:
-            await stack.enter_async_context(one.running())
-            await met(one)
+        for replica in replicas:
+            await stack.enter_async_context(replica.running())
+            await bind(replica)
 
         def page(base: int, version: int, order: int) -> Any:
             numbers = range(base + 1, version + 1)[::order]
@@ -131,25 +131,28 @@ async def test_replicas_that_project_the_same_events_concurrently_store_equal_ro
             )
             return step(base=base, version=version, entries=entries)
 
-        async def fold(one: Any, order: int) -> list[bool]:
+        async def fold(replica: Any, order: int) -> list[bool]:
             return [
-                await one.advance(page(base, base + 1000, order)) for base in range(0, 4000, 1000)
+                await replica.advance(page(base, base + 1000, order))
+                for base in range(0, 4000, 1000)
             ]
 
-        async def transfer(one: Any) -> None:
+        async def transfer(replica: Any) -> None:
             for n in range(40):
-                await one.record([step(2, base=n, version=n + 1), step(3, base=n, version=n + 1)])
+                await replica.record(
+                    [step(2, base=n, version=n + 1), step(3, base=n, version=n + 1)]
+                )
 
         orders = (1, -1, 1)
         taken = await asyncio.gather(
-            *[fold(one, order) for one, order in zip(replicas, orders, strict=True)],
-            *[transfer(one) for one in replicas],
+            *[fold(replica, order) for replica, order in zip(replicas, orders, strict=True)],
+            *[transfer(replica) for replica in replicas],
         )
-        assert [True] * 12 == [is_taken for one in taken[:3] for is_taken in one or ()]
+        assert [True] * 12 == [is_taken for replica in taken[:3] for is_taken in replica or ()]
         for n in range(1, 4001, 40):
-            view = await look(replicas[0], event=n)
+            view = await load_view(replicas[0], event=n)
             assert (view.version, view.recorded) == (4000, RecordedResult(n * 10, n, b"f"))
-        assert (await look(replicas[0], 2)).version == 40
+        assert (await load_view(replicas[0], 2)).version == 40
 
 
 async def test_the_postgres_projections_cleanup_deletes_only_expired_command_results_in_batches(
@@ -158,7 +161,7 @@ async def test_the_postgres_projections_cleanup_deletes_only_expired_command_res
     monkeypatch.setattr(store, "SWEEP_ROWS", 10)
     now = [1_000.0]
     projection = shared_states.projection(shared_states.name(), CLIENT, lambda: now[0])
-    await met(projection)
+    await bind(projection)
     await projection.advance(step(recorded_results=tuple((n, 50.0) for n in range(35))))
     now[0] += 60.0
     await projection.advance(step(version=2, recorded_results=((7, 50.0), (99, 50.0))))
@@ -168,8 +171,8 @@ async def test_the_postgres_projections_cleanup_deletes_only_expired_command_res
         {"fold": projection._fold},
     )
     assert left == 2, "the renewed one stays"
-    assert (await look(projection, event=7)).recorded == RecordedResult(20, 2, b"f")
-    assert (await look(projection, event=99)).version == 2
+    assert (await load_view(projection, event=7)).recorded == RecordedResult(20, 2, b"f")
+    assert (await load_view(projection, event=99)).version == 2
 
 
 @pytest.mark.real_loop
@@ -196,15 +199,15 @@ async def test_a_new_client_id_or_a_rebuild_starts_an_empty_projection_without_a
     postgres_url: str,
 ) -> None:
     async with AsyncExitStack() as stack:
-        one = open_on(postgres_url)
+        replica = open_on(postgres_url)
         rotated = open_on(postgres_url, client_id=ClientId(UUID(int=78)))
-        for it in (one, rotated):
-            await stack.enter_async_context(it.running())
-        await (await met(one)).advance(step(recorded_results=((1, 9e4),)))
-        assert (await look(await met(rotated))).version == 0
+        for projection in (replica, rotated):
+            await stack.enter_async_context(projection.running())
+        await (await bind(replica)).advance(step(recorded_results=((1, 9e4),)))
+        assert (await load_view(await bind(rotated))).version == 0
         assert rebuild(postgres_url, "p") == 2
-        assert (await look(one)).recorded is not None, "a replica at work goes on"
-        assert (await look(await met(one))).version == 0
+        assert (await load_view(replica)).recorded is not None, "a replica at work goes on"
+        assert (await load_view(await bind(replica))).version == 0
         with pytest.raises(ConfigurationError, match="Available projections: p"):
             rebuild(postgres_url, "q")
 
@@ -213,23 +216,23 @@ async def test_a_slow_background_query_does_not_rebind_the_projection_to_the_pre
     shared_states, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     projection = shared_states.projection(shared_states.name(), CLIENT, lambda: 1_000.0)
-    await (await met(projection, log=1)).advance(step())
-    ask, go_on = projection._execute, asyncio.Event()
+    await (await bind(projection, log=1)).advance(step())
+    execute, resume = projection._execute, asyncio.Event()
 
     async def slow(*arguments: Any, **options: Any) -> Any:
-        response = await ask(*arguments, **options)
-        await go_on.wait()
+        response = await execute(*arguments, **options)
+        await resume.wait()
         return response
 
     monkeypatch.setattr(projection, "_execute", slow)
-    keeping = asyncio.create_task(projection._find_fold())
+    background_query = asyncio.create_task(projection._find_fold())
     await asyncio.sleep(1)
-    monkeypatch.setattr(projection, "_execute", ask)
-    await met(projection, log=2)
-    go_on.set()
-    await keeping
-    assert (await look(projection)).version == 0
-    assert (await look(await met(projection, log=1))).version == 1
+    monkeypatch.setattr(projection, "_execute", execute)
+    await bind(projection, log=2)
+    resume.set()
+    await background_query
+    assert (await load_view(projection)).version == 0
+    assert (await load_view(await bind(projection, log=1))).version == 1
 
 
 @pytest.mark.real_loop
@@ -237,16 +240,18 @@ async def test_projections_with_different_state_types_keep_separate_states(
     postgres_url: str,
 ) -> None:
     async with open_on(postgres_url).running() as _, AsyncExitStack() as stack:
-        one: Any = open_on(postgres_url)
+        replica: Any = open_on(postgres_url)
         other: Any = open_on(postgres_url, state_type=dict)
-        for it in (one, other):
-            await stack.enter_async_context(it.running())
-            await met(it)
-        await one.advance(step())
-        assert (await look(other)).version == 0
+        for projection in (replica, other):
+            await stack.enter_async_context(projection.running())
+            await bind(projection)
+        await replica.advance(step())
+        assert (await load_view(other)).version == 0
         await other.advance(step()._replace(state={"new": 1}, entries=()))
-        assert (await look(other)).state == {"new": 1}
-        assert (await look(one)).state == step().state, "the old release keeps its own states"
+        assert (await load_view(other)).state == {"new": 1}
+        assert (await load_view(replica)).state == step().state, (
+            "the old release keeps its own states"
+        )
 
 
 @pytest.mark.real_loop
@@ -255,8 +260,8 @@ async def test_a_superseded_projection_is_deleted_after_a_day_without_use(
 ) -> None:
     projection = open_on(postgres_url)
     async with projection.running():
-        await (await met(projection)).advance(step())
-        await (await met(projection, epoch=1)).advance(step())
+        await (await bind(projection)).advance(step())
+        await (await bind(projection, epoch=1)).advance(step())
         with admin(postgres_url) as connection:
             await asyncio.to_thread(_sweep_folds, connection)
             assert connection.execute("SELECT count(*) FROM landed.landed_folds").fetchone() == (2,)
@@ -268,7 +273,7 @@ async def test_a_superseded_projection_is_deleted_after_a_day_without_use(
             _sweep_folds(connection)
             assert connection.execute("SELECT count(*) FROM landed.landed_views").fetchone() == (1,)
             assert connection.execute("SELECT count(*) FROM landed.landed_folds").fetchone() == (1,)
-        assert (await look(projection)).version == 1
+        assert (await load_view(projection)).version == 1
 
 
 def _sweep_folds(connection: psycopg.Connection[Any]) -> None:
@@ -277,20 +282,20 @@ def _sweep_folds(connection: psycopg.Connection[Any]) -> None:
 
 @pytest.mark.real_loop
 @pytest.mark.parametrize(
-    ("harm", "word"),
+    ("statement", "message"),
     [
         ("UPDATE landed.landed_schema SET number = 99, oldest_compatible = 98", "newer release"),
         ("ALTER DATABASE {} SET default_transaction_read_only = on", "is read-only"),
     ],
 )
 async def test_starting_the_projection_on_an_unusable_database_raises_a_descriptive_error(
-    postgres_url: str, harm: str, word: str
+    postgres_url: str, statement: str, message: str
 ) -> None:
     async with open_on(postgres_url).running():
         pass
     with admin(postgres_url) as connection:
-        connection.execute(harm.format(connection.info.dbname))  # type: ignore[arg-type]
-    with pytest.raises((ConfigurationError, StorageError), match=word):
+        connection.execute(statement.format(connection.info.dbname))  # type: ignore[arg-type]
+    with pytest.raises((ConfigurationError, StorageError), match=message):
         async with open_on(postgres_url).running():
             raise AssertionError("it must not start")
 
@@ -303,14 +308,14 @@ async def test_a_projection_write_that_times_out_on_a_row_lock_has_a_known_outco
     monkeypatch.setattr(store, "SETTINGS", {**store.SETTINGS, **bounds})
     projection = open_on(postgres_url)
     async with projection.running():
-        await (await met(projection)).advance(step())
+        await (await bind(projection)).advance(step())
         with admin(postgres_url) as connection, connection.transaction():
             connection.execute("SELECT * FROM landed.landed_views FOR UPDATE")
             with pytest.raises(StorageError, match="lock timed out") as rejected:
                 await projection.record([step(base=1, version=2)])
             assert rejected.value.is_outcome_known
         await projection.record([step(base=1, version=2)])
-        assert (await look(projection)).version == 2
+        assert (await load_view(projection)).version == 2
         # A statement that runs too long, whatever it waits for.
         with pytest.raises(StorageError, match="statement_timeout"):
             await projection._execute("SELECT pg_sleep(5)", {})

@@ -68,20 +68,20 @@ def test_every_alternative_encoding_of_a_log_message_decodes_to_the_same_value(k
 def test_a_corrupted_log_message_is_rejected_or_the_fast_and_fallback_decoders_agree(known, data):
     operation, body = known
     position = data.draw(st.integers(0, len(body) - 1))
-    spoiled = bytearray(body)
+    corrupted = bytearray(body)
     match data.draw(st.sampled_from(["change", "cut", "insert", "remove"])):
         case "change":
-            spoiled[position] = data.draw(st.integers(0, 255))
+            corrupted[position] = data.draw(st.integers(0, 255))
         case "cut":
-            del spoiled[position:]
+            del corrupted[position:]
         case "insert":
-            spoiled[position:position] = data.draw(st.binary(min_size=1, max_size=4))
+            corrupted[position:position] = data.draw(st.binary(min_size=1, max_size=4))
         case "remove":
-            del spoiled[position]
-    agree(operation, bytes(spoiled))
+            del corrupted[position]
+    assert_decoders_agree(operation, bytes(corrupted))
 
 
-def agree(operation: Operation, body: bytes) -> None:
+def assert_decoders_agree(operation: Operation, body: bytes) -> None:
     reader = codec._RESPONSES[operation].reader
     fast = reader.read_canonical(body)
     if fast is not None:

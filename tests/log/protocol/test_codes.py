@@ -52,7 +52,7 @@ WRITE, TRIM, DELETE = Operation.WRITE, Operation.TRIM, Operation.DELETE
 READ, DETAILS, IDENTIFY = Operation.READ, Operation.DETAILS, Operation.IDENTIFY
 
 # Every rejection, with its code and fields on the wire.
-SPOKEN = [
+WIRE_REJECTIONS = [
     (WRITE, NoEvents(None), 2000, {}),
     (WRITE, ReservedType(None, 9), 2001, {"client_seq": 9}),
     (WRITE, SequenceTaken(None, 8, 7), 2002, {"last_client_seq": 8, "attempted_client_seq": 7}),
@@ -149,7 +149,7 @@ CLASSES = {
 # --- values and numbers ---------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize(("operation", "rejection", "code", "fields"), SPOKEN)
+@pytest.mark.parametrize(("operation", "rejection", "code", "fields"), WIRE_REJECTIONS)
 def test_a_log_rejection_round_trips_through_its_wire_error_code_and_fields(
     operation, rejection, code, fields
 ):
@@ -214,7 +214,7 @@ def test_a_durability_error_code_means_an_unknown_outcome_for_a_write_and_a_reje
 
 
 def test_a_log_exceptions_recommended_retry_action_is_determined_by_its_error_code():
-    moves = {
+    actions = {
         2002: RetryAction.ASK_OWNER,
         2003: RetryAction.REDERIVE,
         2013: RetryAction.HOLD,
@@ -226,7 +226,7 @@ def test_a_log_exceptions_recommended_retry_action_is_determined_by_its_error_co
         2005: RetryAction.GIVE_UP,
         2900: RetryAction.GIVE_UP,
     }
-    assert {code: error_of(WRITE, ErrorResponse(code)).retry_action for code in moves} == moves
+    assert {code: error_of(WRITE, ErrorResponse(code)).retry_action for code in actions} == actions
     assert error_of(READ, ErrorResponse(1000)).retry_action is RetryAction.REREAD
 
 
@@ -271,7 +271,7 @@ def every_error() -> list[LandedError]:
     raised = [
         error_of(operation, ErrorResponse(code)) for code, (operation, _, _) in RAISED.items()
     ]
-    spoken = [error_of(operation, rejection) for operation, rejection, _, _ in SPOKEN]
+    rejections = [error_of(operation, rejection) for operation, rejection, _, _ in WIRE_REJECTIONS]
     others = [
         E.LeaderNotFoundError([("a:1", E.ConnectFailedError("refused"))]),
         E.ConnectTimeoutError("late"),
@@ -281,7 +281,7 @@ def every_error() -> list[LandedError]:
         E.NoFeedError(),
         E.VersionConflictError(expected=1, actual=2, key=KEY),
     ]
-    return raised + spoken + others
+    return raised + rejections + others
 
 
 def test_every_log_exception_keeps_its_type_message_and_fields_when_pickled():

@@ -68,13 +68,13 @@ class Vector:
 
     @property
     def value(self) -> Any:
-        return MEANINGS[self.is_request, self.type](self.decoded)
+        return PARSERS[self.is_request, self.type](self.decoded)
 
     def __repr__(self) -> str:
         return self.name
 
 
-def client_after(received: bytes = b"", version: int = 3) -> ClientConnection:
+def client_with_input(received: bytes = b"", version: int = 3) -> ClientConnection:
     client = ClientConnection(version, 2**24, 2**24)
     client.receive(received)
     return client
@@ -180,7 +180,7 @@ def details(data: dict[str, Any]) -> Details:
     )
 
 
-MEANINGS = {
+PARSERS = {
     (True, 1): lambda d: GetDetails(key(d["aggregate_key"])),
     (True, 2): lambda d: Read(key(d["aggregate_key"]), filters(d["filters"])),
     (True, 3): lambda d: Write(

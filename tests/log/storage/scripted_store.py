@@ -55,7 +55,7 @@ class ScriptedStore(MemoryStore):
         return super().feed(read, budget)
 
 
-class Recorded:
+class EventRecorder:
     """An event callback that records the names."""
 
     def __init__(self) -> None:
@@ -68,10 +68,12 @@ class Recorded:
 async def open_scripted(
     limits: Limits | None = None,
     *,
-    facts: Recorded | None = None,
+    emitted: EventRecorder | None = None,
 ) -> tuple[SqliteEngine, ScriptedStore]:
     limits = limits or Limits()
     store = ScriptedStore(limits)
-    writer = SqliteEngine(store, limits=limits, clock=SystemClock(), on_event=facts or Recorded())
+    writer = SqliteEngine(
+        store, limits=limits, clock=SystemClock(), on_event=emitted or EventRecorder()
+    )
     await writer.open()
     return writer, store

@@ -10,7 +10,7 @@ from sqlalchemy import create_engine
 
 from landed.cli.app import run
 from tests.ops.restores.shop import Shop, command, listed_incidents
-from tests.system.log.failover.servers import Server, ground
+from tests.system.log.failover.servers import Server, server_directory
 
 pytestmark = pytest.mark.slow
 DENIED = "pg_control_system(), pg_current_wal_lsn(), pg_walfile_name(pg_lsn)"
@@ -20,12 +20,12 @@ class Servers:
     """Two servers that take turns on one port, so that the application's URL stays valid."""
 
     def __init__(self, stack, *, is_managed):
-        place = stack.enter_context(ground())
+        place = stack.enter_context(server_directory())
         self.old, self.new = Server(place, "old"), Server(place, "new")
         stack.callback(self.old.stop)
         stack.callback(self.new.stop)
         self.data = place.home / "new"
-        self.old.make()
+        self.old.initdb()
         self.old.start()
         self.url = f"postgresql+psycopg://app@127.0.0.1:{self.old.port}/postgres"
         self.execute("CREATE ROLE app LOGIN; GRANT CREATE ON DATABASE postgres TO app")
@@ -88,7 +88,7 @@ async def test_effects_resume_after_a_postgres_failover_without_the_restore_comm
             servers.new.start()
             await shop.order("a")
             orders = "SELECT count(*) FROM orders"
-            servers.new._wait(lambda: servers.new.ask(orders) == 1, "it does not follow")
+            servers.new._wait(lambda: servers.new.query(orders) == 1, "it does not follow")
             servers.new.promote()
             if not is_lossless:
                 await shop.order("lost")
@@ -115,7 +115,7 @@ async def test_a_synchronous_standby_names_the_variable(provider, standby_names,
         run(["doctor", "--database", servers.url])
         texts = [capsys.readouterr().out]
         orders = "SELECT count(*) FROM orders"
-        servers.new._wait(lambda: servers.new.ask(orders) == 1, "it does not follow")
+        servers.new._wait(lambda: servers.new.query(orders) == 1, "it does not follow")
         servers.old.crash()
         servers.new.promote()
         servers.url = servers.url.replace(str(servers.old.port), str(servers.new.port))
@@ -138,9 +138,9 @@ async def test_effects_enqueued_between_a_failover_and_its_detection_run_without
             servers.new.start()
             await shop.order("a")
             await shop.work()
-            position = servers.old.ask("SELECT pg_current_wal_lsn()::text")
+            position = servers.old.query("SELECT pg_current_wal_lsn()::text")
             replayed = f"SELECT pg_last_wal_replay_lsn() >= '{position}'"
-            servers.new._wait(lambda: servers.new.ask(replayed), "it does not follow")
+            servers.new._wait(lambda: servers.new.query(replayed), "it does not follow")
             servers.new.promote()
             url = servers.url.replace(str(servers.old.port), str(servers.new.port))
             shop.sessions.kw["bind"].dispose()

@@ -38,7 +38,7 @@ from tests.support.logs_on_postgres import dsn
 WRITERS = 24
 SHARED = 6
 TRANSFERS = 6
-LIVES = 3
+LIFECYCLES = 3
 OUTSTANDING = 4
 
 
@@ -68,62 +68,62 @@ def write(writer: int, seq: int) -> Write:
     return Write(client(writer), parts)
 
 
-def tell(*words: object) -> None:
+def report(*words: object) -> None:
     """Print one line, and flush it before anything else happens."""
     os.write(1, (" ".join(str(word) for word in words) + "\n").encode())
 
 
-async def settle(engine: Engine, writer: int, acknowledged: int, attempted: int) -> int:
+async def resume_writer(engine: Engine, writer: int, acknowledged: int, attempted: int) -> int:
     """After a restart: the last acknowledged is taken, and the first that is not taken lands."""
     if acknowledged:
         response = await submit_request(engine, write(writer, acknowledged))
         assert isinstance(response, SequenceTaken), response
     for seq in range(acknowledged + 1, attempted + 2):
-        tell("try", writer, seq)
+        report("try", writer, seq)
         response = await submit_request(engine, write(writer, seq))
         assert isinstance(response, Appended | SequenceTaken), response
-        tell("ack", writer, seq)
+        report("ack", writer, seq)
         if isinstance(response, Appended):
             return seq
     raise AssertionError("the sequence after the last one attempted did not land")
 
 
 async def run_writer(engine: Engine, writer: int, acknowledged: int, attempted: int) -> None:
-    seq = await settle(engine, writer, acknowledged, attempted)
+    seq = await resume_writer(engine, writer, acknowledged, attempted)
 
     async def one(seq: int) -> None:
         response = await submit_request(engine, write(writer, seq))
         assert isinstance(response, Appended), response
-        tell("ack", writer, seq)
+        report("ack", writer, seq)
 
     while True:
         async with asyncio.TaskGroup() as group:
             for ahead in range(1, OUTSTANDING + 1):
-                tell("try", writer, seq + ahead)
+                report("try", writer, seq + ahead)
                 group.create_task(one(seq + ahead))
         seq += OUTSTANDING
 
 
-async def run_life(engine: Engine, number: int, seed: int) -> None:
+async def run_lifecycle(engine: Engine, number: int, seed: int) -> None:
     """Write, trim, delete with continuation and recreate in a loop. Print each acknowledged version."""
-    generator = random.Random(f"{seed}/{number}")
-    one, mine = key(3, number), ClientId(UUID(int=7))
+    rng = random.Random(f"{seed}/{number}")
+    one, client_id = key(3, number), ClientId(UUID(int=7))
 
-    async def do(change: Mutation) -> Appended | Rejection | object:
+    async def submit(change: Mutation) -> Appended | Rejection | object:
         return await submit_request(engine, change)
 
     while True:
-        for _ in range(generator.randrange(1, 6)):
+        for _ in range(rng.randrange(1, 6)):
             event = Event.new(1, b"life", client_seq=0, event_id=None)
-            landed = await do(Write(mine, (Part(one, (event,), ANY, True, False),)))
-            assert isinstance(landed, Appended), landed
-            version = landed.versions[0]
-            tell("version", number, version)
-        await do(Trim(one, version, mine))
-        tell("floor", number, version)
-        if generator.random() < 0.5:
-            await do(Delete(mine, (DeletePart(one, ANY, True, True),)))
-        if generator.random() < 0.3:
+            appended = await submit(Write(client_id, (Part(one, (event,), ANY, True, False),)))
+            assert isinstance(appended, Appended), appended
+            version = appended.versions[0]
+            report("version", number, version)
+        await submit(Trim(one, version, client_id))
+        report("floor", number, version)
+        if rng.random() < 0.5:
+            await submit(Delete(client_id, (DeletePart(one, ANY, True, True),)))
+        if rng.random() < 0.3:
             await engine.reclaim()
 
 
@@ -138,8 +138,8 @@ async def main(path: str, seed: int, state: dict[str, list[int]]) -> None:
         for writer in range(WRITERS + TRANSFERS):
             acknowledged, attempted = state.get(str(writer), [0, 0])
             group.create_task(run_writer(engine, writer, acknowledged, attempted))
-        for number in range(LIVES):
-            group.create_task(run_life(engine, number, seed))
+        for number in range(LIFECYCLES):
+            group.create_task(run_lifecycle(engine, number, seed))
 
 
 if __name__ == "__main__":

@@ -41,7 +41,7 @@ def write_of(job: dict[str, Any]) -> Write:
     return Write(ClientId(UUID(int=job["client"])), parts)
 
 
-def reported(response: LogResponse) -> list[Any]:
+def to_json(response: LogResponse) -> list[Any]:
     return [
         type(response).__name__,
         list(response.versions) if isinstance(response, Appended) else [],
@@ -54,7 +54,7 @@ async def main(url: str) -> None:
     print("ready", flush=True)
     while line := await asyncio.to_thread(sys.stdin.readline):
         responses = await submit_all(engine, [write_of(job) for job in json.loads(line)])
-        print(json.dumps([reported(response) for response in responses]), flush=True)
+        print(json.dumps([to_json(response) for response in responses]), flush=True)
     await engine.close()
 
 

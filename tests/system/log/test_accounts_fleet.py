@@ -28,7 +28,7 @@ def fleet(
 ) -> Iterator[Fleet]:
     """Three replicas on one log."""
 
-    def place(kind: str, otherwise: str | None) -> str | None:
+    def create_url(kind: str, otherwise: str | None) -> str | None:
         if kind != "postgres":
             return otherwise
         cluster = request.getfixturevalue("postgres_cluster")
@@ -38,40 +38,42 @@ def fleet(
     with Fleet(
         tmp_path_factory.mktemp("fleet"),
         3,
-        engine=place(engine, None),
-        projection=place(projection, "memory") or "memory",
+        engine=create_url(engine, None),
+        projection=create_url(projection, "memory") or "memory",
     ) as running:
         yield running
 
 
-async def deposit(http, on, account, cents, key):
+async def deposit(http, process, account, cents, key):
     return await http.post(
-        f"{on.url}/api/accounts/{account}/deposit",
+        f"{process.url}/api/accounts/{account}/deposit",
         json={"amountCents": cents},
         headers={"Idempotency-Key": key},
     )
 
 
-async def history(http, on, account):
-    return (await http.get(f"{on.url}/api/accounts/{account}/history")).json()
+async def history(http, process, account):
+    return (await http.get(f"{process.url}/api/accounts/{account}/history")).json()
 
 
 async def test_twelve_concurrent_duplicate_deposits_on_three_replicas_commit_once(fleet):
     account, key = uuid4(), str(uuid4())
     async with httpx.AsyncClient() as http:
         await deposit(http, fleet.replicas[0], account, 1000, "first")
-        copies = [fleet.replicas[number % 3] for number in range(12)]
-        responses = await asyncio.gather(*(deposit(http, on, account, 500, key) for on in copies))
+        targets = [fleet.replicas[number % 3] for number in range(12)]
+        responses = await asyncio.gather(
+            *(deposit(http, process, account, 500, key) for process in targets)
+        )
         for number, response in enumerate(responses):
             if response.status_code != 200:
                 assert response.json()["retryable"] is True
-                responses[number] = await deposit(http, copies[number], account, 500, key)
-        responses += [await deposit(http, on, account, 500, key) for on in fleet.replicas]
+                responses[number] = await deposit(http, targets[number], account, 500, key)
+        responses += [await deposit(http, process, account, 500, key) for process in fleet.replicas]
         assert {response.text for response in responses} == {
             f'{{"accountId":"{account}","balanceCents":1500,"aggregateVersion":2}}'
         }
-        for on in fleet.replicas:
-            seen = await history(http, on, account)
+        for process in fleet.replicas:
+            seen = await history(http, process, account)
             assert [event["amountCents"] for event in seen["events"]] == [1000, 500]
 
 
@@ -166,8 +168,8 @@ def test_the_accounts_service_on_a_public_address_rejects_requests_without_the_c
         *("accounts", "--listen", "0.0.0.0:0", "--log", "memory:", "--client-id", CLIENT_ID),
         *("--caller-header", "X-Caller"),
         ready="accounts: listening on http://0.0.0.0:",
-    ) as open_one:
-        url = f"http://127.0.0.1:{open_one.port}/api/info"
+    ) as public:
+        url = f"http://127.0.0.1:{public.port}/api/info"
         assert httpx.get(url).status_code == 400
         assert httpx.get(url, headers={"X-Caller": "me"}).status_code == 200
-        assert open_one.stop()[0] == 0
+        assert public.stop()[0] == 0

@@ -13,13 +13,13 @@ import pytest
 from tests.support.postgres import Cluster
 from tests.system.log.accounts_process import Fleet, Process
 
-ENDED = (
+TERMINATE_SESSIONS = (
     "SELECT pg_terminate_backend(pid) FROM pg_stat_activity"
     " WHERE datname = '{}' AND pid <> pg_backend_pid()"
 )
 
 
-class Base:
+class Database:
     """One database that can be closed to everybody."""
 
     def __init__(self, cluster: Cluster) -> None:
@@ -28,10 +28,10 @@ class Base:
         self.url = cluster.landed_url(self.name)
 
     def end_sessions(self) -> None:
-        self._cluster.execute(ENDED.format(self.name))
+        self._cluster.execute(TERMINATE_SESSIONS.format(self.name))
 
     @contextmanager
-    def away(self) -> Iterator[None]:
+    def outage(self) -> Iterator[None]:
         self._cluster.execute(f"ALTER DATABASE {self.name} WITH ALLOW_CONNECTIONS false")
         self.end_sessions()
         try:
@@ -41,38 +41,38 @@ class Base:
 
 
 @pytest.fixture(scope="module")
-def base(postgres_cluster: Cluster) -> Base:
-    return Base(postgres_cluster)
+def database(postgres_cluster: Cluster) -> Database:
+    return Database(postgres_cluster)
 
 
 @pytest.fixture(scope="module")
-def fleet(tmp_path_factory: pytest.TempPathFactory, base: Base) -> Iterator[Fleet]:
+def fleet(tmp_path_factory: pytest.TempPathFactory, database: Database) -> Iterator[Fleet]:
     flags = ("--deadline", "2", "--attempt-timeout", "1")
-    with Fleet(tmp_path_factory.mktemp("fleet"), 0, projection=base.url) as running:
+    with Fleet(tmp_path_factory.mktemp("fleet"), 0, projection=database.url) as running:
         for name in "AB":
             running.add(name, *flags)
         yield running
 
 
 async def deposit(
-    http: httpx.AsyncClient, on: Process, account: object, cents: int, key: str
+    http: httpx.AsyncClient, replica: Process, account: object, cents: int, key: str
 ) -> httpx.Response:
     return await http.post(
-        f"{on.url}/api/accounts/{account}/deposit",
+        f"{replica.url}/api/accounts/{account}/deposit",
         json={"amountCents": cents},
         headers={"Idempotency-Key": key},
     )
 
 
 async def test_a_deposit_during_a_projection_database_outage_gets_503_and_succeeds_on_retry(
-    fleet: Fleet, base: Base
+    fleet: Fleet, database: Database
 ) -> None:
     account, (a, b) = uuid4(), fleet.replicas
     async with httpx.AsyncClient(timeout=20) as http:
         first = await deposit(http, a, account, 50, "before")
         assert first.status_code == 200
         assert (await http.get(f"{a.url}/api/info")).json()["backend"] == "postgres"
-        with base.away():
+        with database.outage():
             response = await deposit(http, a, account, 7, "meanwhile")
             assert (response.status_code, response.json()["outcome"]) == (503, "not_applied")
             assert response.json()["retryable"] is True
@@ -87,7 +87,7 @@ async def test_a_deposit_during_a_projection_database_outage_gets_503_and_succee
 
 
 async def test_killing_postgres_sessions_under_load_neither_loses_nor_duplicates_writes(
-    fleet: Fleet, base: Base
+    fleet: Fleet, database: Database
 ) -> None:
     accounts = [uuid4() for _ in range(3)]
     wanted = {str(uuid4()): accounts[number % 3] for number in range(60)}
@@ -100,13 +100,13 @@ async def test_killing_postgres_sessions_under_load_neither_loses_nor_duplicates
         nonlocal rounds
         while await has_response.wait():
             has_response.clear()
-            await asyncio.to_thread(base.end_sessions)
+            await asyncio.to_thread(database.end_sessions)
             rounds += 1
 
     async def send(http: httpx.AsyncClient, key: str, first: int) -> None:
         for attempt in range(60):
-            on = fleet.replicas[(first + attempt) % 2]
-            response = await deposit(http, on, wanted[key], 1, key)
+            replica = fleet.replicas[(first + attempt) % 2]
+            response = await deposit(http, replica, wanted[key], 1, key)
             if response.status_code == 200:
                 responses[key].add(response.text)
                 has_response.set()
@@ -128,8 +128,8 @@ async def test_killing_postgres_sessions_under_load_neither_loses_nor_duplicates
         for key in wanted:
             assert len(responses[key]) == 1, "every retry got the first response"
         for account in accounts:
-            for on in fleet.replicas:
-                seen = (await http.get(f"{on.url}/api/accounts/{account}/history")).json()
+            for replica in fleet.replicas:
+                seen = (await http.get(f"{replica.url}/api/accounts/{account}/history")).json()
                 ids = [event["eventId"] for event in seen["events"]]
                 assert sorted(ids) == sorted(k for k, a in wanted.items() if a == account)
                 assert seen["balanceCents"] == len(ids)

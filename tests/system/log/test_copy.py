@@ -14,12 +14,12 @@ from uuid import UUID
 import pytest
 
 from landed._internal.clock import SystemClock
-from landed.cli import app as door
+from landed.cli import app as cli
 from landed.log.factory import open_engine
 from landed.log.ids import AggregateKey, ClientId, UserId
 from landed.log.limits import Limits
 from landed.log.model import Details, GetDetails, SequenceTaken, Write
-from tests.log.conformance.suite.harness import A, B, C, EngineUnderTest, key, part, write
+from tests.log.conformance.suite.harness import A, B, C, LogUnderTest, key, part, write
 from tests.log.storage.sqlite.logfile import opened as opened_file
 from tests.log.storage.sqlite.logfile import raw
 from tests.support import forked
@@ -27,7 +27,7 @@ from tests.support.logs_on_postgres import LogDatabase, connect_directly
 
 CLIENTS = (A, B, C)
 KEYS = [key(n) for n in range(1, 61)]
-LONG, TRIMMED, GONE, AGAIN, ON, SHARED = KEYS[:6]
+LONG, TRIMMED, DELETED, RECREATED, CONTINUED, SHARED = KEYS[:6]
 NewLog = Callable[[str], str]
 
 
@@ -50,71 +50,69 @@ def path_of(url: str) -> Path:
     return Path(url.removeprefix("sqlite:///"))
 
 
-async def opened(url: str) -> EngineUnderTest:
-    async def open_again(limits: Limits) -> Any:
+async def opened(url: str) -> LogUnderTest:
+    async def open_log(limits: Limits) -> Any:
         return await open_engine(url, limits=limits, clock=SystemClock())
 
-    trial = EngineUnderTest(open_again, Limits())
-    await trial.start()
-    return trial
+    log = LogUnderTest(open_log, Limits())
+    await log.start()
+    return log
 
 
-async def filled(url: str) -> None:
+async def fill_log(url: str) -> None:
     """A log in which everything has happened that can happen to an aggregate."""
-    trial = await opened(url)
+    log = await opened(url)
     user = UserId(UUID(int=7))
     for seq in range(1, 131):
-        await trial.land(write(LONG, seq, client=CLIENTS[seq % 3], user=user if seq % 2 else None))
-    for each in (TRIMMED, GONE, AGAIN, ON):
+        await log.append(write(LONG, seq, client=CLIENTS[seq % 3], user=user if seq % 2 else None))
+    for each in (TRIMMED, DELETED, RECREATED, CONTINUED):
         for seq in (1, 2, 3, 5_900 + each.id.int):
-            await trial.land(write(each, seq, seq, value=b"x" * seq))
-    await trial.trim(TRIMMED, 4)
-    await trial.delete(GONE)
-    for again, go_on in ((AGAIN, False), (ON, True)):
-        await trial.delete(again, recreate=True, go_on=go_on)
-        await trial.land(write(again, 2**30, client=B))
-        await trial.land(write(again, 2**63 + 5, client=C, enforce=False))
+            await log.append(write(each, seq, seq, value=b"x" * seq))
+    await log.trim(TRIMMED, 4)
+    await log.delete(DELETED)
+    for aggregate, continue_versions in ((RECREATED, False), (CONTINUED, True)):
+        await log.delete(aggregate, recreate=True, continue_versions=continue_versions)
+        await log.append(write(aggregate, 2**30, client=B))
+        await log.append(write(aggregate, 2**63 + 5, client=C, enforce=False))
     for seq in (5, 6):
         for client in CLIENTS:
-            await trial.land(write(SHARED, seq, client=client))
-    await trial.land(write(SHARED, 2**31, client=B))
+            await log.append(write(SHARED, seq, client=client))
+    await log.append(write(SHARED, 2**31, client=B))
     for each in KEYS[6:]:
-        await trial.land(write(each, 1, 2, value=b""))
-    await trial.close()
+        await log.append(write(each, 1, 2, value=b""))
+    await log.close()
 
 
-async def reported(trial: EngineUnderTest) -> dict[str, Any]:
+async def describe_log(log: LogUnderTest) -> dict[str, Any]:
     """All that a reader, and a writer who retries, can learn of a log."""
-    found: dict[str, Any] = {"feed": await trial.entries()}
+    found: dict[str, Any] = {"feed": await log.entries()}
     for each in KEYS:
-        details = await trial.ask(GetDetails(each))
+        details = await log.submit(GetDetails(each))
         found[f"details {each}"] = details
         if isinstance(details, Details) and not details.is_deleted:
-            found[f"batches {each}"] = await trial.batches(each, details.first_version)
+            found[f"batches {each}"] = await log.batches(each, details.first_version)
         for client in CLIENTS:
-            found[f"highest sequence {each} {client}"] = await decode_sequence(trial, each, client)
+            found[f"highest sequence {each} {client}"] = await probe_highest_seq(log, each, client)
     return found
 
 
-async def decode_sequence(
-    trial: EngineUnderTest, each: AggregateKey, client: ClientId
-) -> int | None:
+async def probe_highest_seq(log: LogUnderTest, each: AggregateKey, client: ClientId) -> int | None:
     """Return the response to a write that repeats the first sequence. It changes nothing."""
     impossible = part(key(999), 1, at=2**40)
-    response = await trial.ask(Write(client, (part(each, 1), impossible)))
+    response = await log.submit(Write(client, (part(each, 1), impossible)))
     return response.highest_seq if isinstance(response, SequenceTaken) else 0
 
 
-async def look(url: str) -> dict[str, Any]:
-    trial = await opened(url)
+async def describe_url(url: str) -> dict[str, Any]:
+    log = await opened(url)
     try:
-        return await reported(trial)
+        return await describe_log(log)
     finally:
-        await trial.close()
+        await log.close()
 
 
 def copy(capsys: pytest.CaptureFixture[str], *arguments: str) -> tuple[int, str, str]:
-    code = door.run(["log", "copy", *arguments])
+    code = cli.run(["log", "copy", *arguments])
     out, err = capsys.readouterr()
     return code, out, err
 
@@ -122,33 +120,33 @@ def copy(capsys: pytest.CaptureFixture[str], *arguments: str) -> tuple[int, str,
 def test_a_copied_log_matches_its_source_and_accepts_new_writes(new_log, capsys, monkeypatch):
     monkeypatch.setattr("landed.log.storage.copy.ROWS_MAX", 25)
     source, target = new_log("sqlite"), new_log("postgres")
-    asyncio.run(filled(source))
-    original = asyncio.run(look(source))
+    asyncio.run(fill_log(source))
+    original = asyncio.run(describe_url(source))
     assert original[f"highest sequence {SHARED} {B}"] == 2**31
     assert original[f"highest sequence {TRIMMED} {A}"] == 5902
     code, out, err = copy(capsys, source, target, "--json")
     assert (code, err) == (0, "")
     found = json.loads(out)
     assert (found["entries"], found["aggregates"]) == (len(original["feed"]), len(KEYS))
-    assert asyncio.run(look(target)) == original == asyncio.run(look(source))
+    assert asyncio.run(describe_url(target)) == original == asyncio.run(describe_url(source))
 
-    async def go_on() -> None:
-        before, trial = await opened(source), await opened(target)
-        assert trial.engine.identity == (before.engine.identity.log_id, 1)
-        assert trial.engine.identity == (UUID(found["log_id"]), found["restore_epoch"])
+    async def write_to_copy() -> None:
+        before, log = await opened(source), await opened(target)
+        assert log.engine.identity == (before.engine.identity.log_id, 1)
+        assert log.engine.identity == (UUID(found["log_id"]), found["restore_epoch"])
         await before.close()
-        assert await trial.land(write(LONG, 500, client=B)) == 131
-        assert await trial.land(write(ON, 2**30 + 1, client=B)) == 7
-        await trial.trim(LONG, 100)
-        later = await trial.entries(after=original["feed"][-1].position)
-        assert [entry.key for entry in later] == [LONG, ON, LONG]
-        await trial.reclaim()
-        await trial.restart()
-        assert await trial.versions(LONG, 100) == list(range(100, 132))
-        assert await decode_sequence(trial, LONG, B) == 500
-        await trial.close()
+        assert await log.append(write(LONG, 500, client=B)) == 131
+        assert await log.append(write(CONTINUED, 2**30 + 1, client=B)) == 7
+        await log.trim(LONG, 100)
+        later = await log.entries(after=original["feed"][-1].position)
+        assert [entry.key for entry in later] == [LONG, CONTINUED, LONG]
+        await log.reclaim()
+        await log.restart()
+        assert await log.versions(LONG, 100) == list(range(100, 132))
+        assert await probe_highest_seq(log, LONG, B) == 500
+        await log.close()
 
-    asyncio.run(go_on())
+    asyncio.run(write_to_copy())
 
 
 KILLED_BEFORE_COMMIT = """
@@ -167,30 +165,30 @@ run(["log", "copy", *sys.argv[1:]])
 
 def test_a_killed_copy_leaves_no_row_and_can_be_run_again(new_log, capsys):
     source, target = new_log("sqlite"), new_log("postgres")
-    asyncio.run(filled(source))
+    asyncio.run(fill_log(source))
     done = forked.run([sys.executable, "-c", KILLED_BEFORE_COMMIT, source, target], timeout=120)
     assert done.returncode == -signal.SIGKILL, done.stderr
     with connect_directly(target) as connection:
         for table in ("log", "log_entries", "log_heads", "log_sequences"):
             assert connection.execute(f"SELECT * FROM landed.landed_{table}").fetchall() == []
     assert copy(capsys, source, target)[0] == 0
-    assert asyncio.run(look(target)) == asyncio.run(look(source))
+    assert asyncio.run(describe_url(target)) == asyncio.run(describe_url(source))
 
 
 def test_log_copy_never_overwrites_a_log(new_log, capsys):
     source, target = new_log("sqlite"), new_log("postgres")
-    asyncio.run(filled(source))
-    asyncio.run(filled(target))
-    before = asyncio.run(look(target))
+    asyncio.run(fill_log(source))
+    asyncio.run(fill_log(target))
+    before = asyncio.run(describe_url(target))
     code, _, err = copy(capsys, source, target)
     assert code == 2
     assert "already contains a log" in err
-    assert asyncio.run(look(target)) == before
+    assert asyncio.run(describe_url(target)) == before
 
 
 def test_log_copy_rejects_a_source_that_is_in_use_or_corrupt(new_log, capsys):
     source, target = new_log("sqlite"), new_log("postgres")
-    asyncio.run(filled(source))
+    asyncio.run(fill_log(source))
     with opened_file(path_of(source)):
         code, _, err = copy(capsys, source, target)
     assert code == 1

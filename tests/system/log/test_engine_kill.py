@@ -21,35 +21,38 @@ from tests.system.log import engine_child as child
 ROOT = Path(__file__).parents[3]
 
 
-class Knowledge:
+class Progress:
     """What was acknowledged before the kill."""
 
     def __init__(self) -> None:
         self.attempted: dict[int, int] = defaultdict(int)
         self.acknowledged: dict[int, int] = defaultdict(int)
         self.versions: dict[int, int] = defaultdict(int)
-        self.floors: dict[int, int] = defaultdict(int)
+        self.first_versions: dict[int, int] = defaultdict(int)
 
-    def hear(self, line: str) -> bool:
+    def record_line(self, line: str) -> bool:
         """Process one line. Return whether it was an acknowledgement."""
-        word, who, number = line.split()
-        facts = {
+        kind, writer, number = line.split()
+        highest = {
             "try": self.attempted,
             "ack": self.acknowledged,
             "version": self.versions,
-            "floor": self.floors,
-        }[word]
-        facts[int(who)] = max(facts[int(who)], int(number))
-        return word == "ack"
+            "floor": self.first_versions,
+        }[kind]
+        highest[int(writer)] = max(highest[int(writer)], int(number))
+        return kind == "ack"
 
     def state(self) -> str:
         return json.dumps(
-            {who: [self.acknowledged[who], self.attempted[who]] for who in self.attempted}
+            {
+                writer: [self.acknowledged[writer], self.attempted[writer]]
+                for writer in self.attempted
+            }
         )
 
 
 def load_and_kill(
-    path: Path, known: Knowledge, *, acks: int, seed: int, url: str | None = None
+    path: Path, progress: Progress, *, acks: int, seed: int, url: str | None = None
 ) -> None:
     """Run the child until so many writes were acknowledged, and a moment longer; then kill it."""
     # To a file: an unread pipe would block a child that logs many errors.
@@ -67,22 +70,22 @@ def load_and_kill(
     ):
         assert process.stdin is not None
         assert process.stdout is not None
-        process.stdin.write(known.state())
+        process.stdin.write(progress.state())
         process.stdin.close()
-        heard = 0
+        ack_count = 0
         for line in process.stdout:
-            heard += known.hear(line)
-            if heard >= acks:
+            ack_count += progress.record_line(line)
+            if ack_count >= acks:
                 break
         process.kill()
         # What is in the pipe was printed before the kill.
         for line in process.stdout.read().splitlines(keepends=True):
             if line.endswith("\n"):
-                known.hear(line)
-        assert heard >= acks, errors.read_text()[-4_000:]
+                progress.record_line(line)
+        assert ack_count >= acks, errors.read_text()[-4_000:]
 
 
-def check(path: Path, known: Knowledge) -> None:
+def check(path: Path, progress: Progress) -> None:
     """Everything that was promised, against the bytes."""
     events, heads = audit(path)
     counts = Counter((event.key, event.client, event.client_seq) for event in events)
@@ -91,34 +94,39 @@ def check(path: Path, known: Knowledge) -> None:
     for event in events:
         found[event.key, event.client].append(event.client_seq)
     for writer in range(child.WRITERS + child.TRANSFERS):
-        parts = [found[one.packed, child.client(writer).bytes] for one in child.keys_of(writer)]
+        parts = [
+            found[aggregate.packed, child.client(writer).bytes]
+            for aggregate in child.keys_of(writer)
+        ]
         for seqs in parts:
             assert seqs == parts[0], "one part of a transfer without the other"
             assert seqs == list(range(1, len(seqs) + 1)), "sequences must be consecutive and unique"
-            assert known.acknowledged[writer] <= len(seqs) <= known.attempted[writer]
-        for one in child.keys_of(writer):
+            assert progress.acknowledged[writer] <= len(seqs) <= progress.attempted[writer]
+        for aggregate in child.keys_of(writer):
             for seq in parts[0]:
-                place = (one.packed, child.client(writer).bytes, seq)
+                place = (aggregate.packed, child.client(writer).bytes, seq)
                 assert counts[place] == 1
                 assert values[place] == child.value(writer, seq)
-    for number in range(child.LIVES):
+    for number in range(child.LIFECYCLES):
         head = heads.get(child.key(3, number).packed)
-        assert head is not None or not known.versions[number]
+        assert head is not None or not progress.versions[number]
         if head is not None:
-            assert head["version"] >= known.versions[number], "a version that was acknowledged"
-            assert head["lifecycle"] != 1 or head["first_version"] >= known.floors[number]
+            assert head["version"] >= progress.versions[number], "a version that was acknowledged"
+            assert (
+                head["lifecycle"] != 1 or head["first_version"] >= progress.first_versions[number]
+            )
 
 
 def rounds(path: Path, count: int, acks: int, seed: int) -> None:
-    generator = random.Random(seed)
-    known = Knowledge()
+    rng = random.Random(seed)
+    progress = Progress()
     for round in range(count):
         load_and_kill(
-            path, known, acks=generator.randrange(acks // 2, acks), seed=seed * 1_000 + round
+            path, progress, acks=rng.randrange(acks // 2, acks), seed=seed * 1_000 + round
         )
-        check(path, known)
+        check(path, progress)
     audit(path)
-    assert sum(known.acknowledged.values()) >= count * acks // 2
+    assert sum(progress.acknowledged.values()) >= count * acks // 2
 
 
 def test_acknowledged_writes_survive_three_kills_of_the_sqlite_log_process(tmp_path: Path) -> None:

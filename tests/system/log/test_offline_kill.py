@@ -25,7 +25,7 @@ ROOT = Path(__file__).parents[3]
 
 
 def run_and_kill(
-    store: Path, port: int, promised: dict[int, tuple[UUID, str]], *, saves: int, seed: int
+    store: Path, port: int, saved: dict[int, tuple[UUID, str]], *, saves: int, seed: int
 ) -> UUID:
     """Run the device until it has reported enough saves, and kill it. Return its identity."""
     errors = store.with_name("errors.txt")
@@ -42,33 +42,33 @@ def run_and_kill(
     ):
         assert process.stdout is not None
         client: UUID | None = None
-        heard = 0
+        save_count = 0
 
-        def hear(line: str) -> None:
-            nonlocal client, heard
+        def record_line(line: str) -> None:
+            nonlocal client, save_count
             word, *rest = line.split()
             if word == "client":
                 client = UUID(rest[0])
             else:
                 number, event_id, key = rest
-                assert int(number) not in promised, "a number was given twice"
-                promised[int(number)] = (UUID(event_id), key)
-                heard += 1
+                assert int(number) not in saved, "a number was given twice"
+                saved[int(number)] = (UUID(event_id), key)
+                save_count += 1
 
         for line in process.stdout:
-            hear(line)
-            if heard >= saves:
+            record_line(line)
+            if save_count >= saves:
                 break
         process.kill()
         for line in process.stdout.read().splitlines(keepends=True):
             if line.endswith("\n"):
-                hear(line)
-        assert heard >= saves, errors.read_text()[-4_000:]
+                record_line(line)
+        assert save_count >= saves, errors.read_text()[-4_000:]
         assert client is not None
         return client
 
 
-def audit_store(store: Path, promised: dict[int, tuple[UUID, str]]) -> None:
+def audit_store(store: Path, saved: dict[int, tuple[UUID, str]]) -> None:
     """What lies in the file right after a kill: every promise is there, or was pruned as synced."""
     copy = store.with_name("copy.db")
     for suffix in ("", "-wal"):
@@ -86,20 +86,20 @@ def audit_store(store: Path, promised: dict[int, tuple[UUID, str]]) -> None:
     (next_seq,) = sql.execute("SELECT next_seq FROM counter").fetchone()
     assert sql.execute("PRAGMA integrity_check").fetchone() == ("ok",)
     sql.close()
-    for number, promise in promised.items():
-        assert rows.get(number, promise if number <= pruned else None) == promise
-    assert next_seq > max(promised)
-    promised.update(rows)  # saved, and killed before it could say so
+    for number, event in saved.items():
+        assert rows.get(number, event if number <= pruned else None) == event
+    assert next_seq > max(saved)
+    saved.update(rows)  # saved, and killed before it could say so
 
 
-def audit_log(path: Path, client: UUID, promised: dict[int, tuple[UUID, str]]) -> None:
+def audit_log(path: Path, client: UUID, saved: dict[int, tuple[UUID, str]]) -> None:
     """Every promise once, under its number, in order; nothing else."""
     found: dict[str, list[int]] = defaultdict(list)
     for event in audit(path).events:
         assert event.client == client.bytes
         found[str(AggregateKey.from_packed(event.key))].append(event.client_seq)
     expected: dict[str, list[int]] = defaultdict(list)
-    for number, (_, key) in sorted(promised.items()):
+    for number, (_, key) in sorted(saved.items()):
         expected[key].append(number)
     assert found == expected
 
@@ -107,20 +107,20 @@ def audit_log(path: Path, client: UUID, promised: dict[int, tuple[UUID, str]]) -
 def rounds(folder: Path, count: int, seed: int) -> None:
     rng = random.Random(seed)
     store, log = folder / "queue.db", folder / "log.db"
-    promised: dict[int, tuple[UUID, str]] = {}
+    saved: dict[int, tuple[UUID, str]] = {}
     clients = set()
     with ServerProcess(folder) as server:
         for number in range(count):
             saves = rng.randrange(5, 60)
             seeded = seed * 1_000 + number
-            clients.add(run_and_kill(store, server.port, promised, saves=saves, seed=seeded))
-            audit_store(store, promised)
+            clients.add(run_and_kill(store, server.port, saved, saves=saves, seed=seeded))
+            audit_store(store, saved)
         with DeviceQueue.open(store) as queue:
             queue.sync(lambda: connect(server.url), timeout=60)
             status = queue.status()
     (client,) = clients
     assert (status.queued, status.blocked) == (0, ())
-    audit_log(log, client, promised)
+    audit_log(log, client, saved)
 
 
 def test_saved_offline_events_commit_once_despite_four_kills_of_the_device_process(

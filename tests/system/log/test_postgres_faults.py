@@ -56,9 +56,9 @@ async def opened(url: str, **settings: Any) -> AsyncIterator[PostgresEngine]:
         await engine.close()
 
 
-async def until(is_so: Callable[[], Awaitable[bool]]) -> None:
+async def until(condition: Callable[[], Awaitable[bool]]) -> None:
     async with asyncio.timeout(60):
-        while not await is_so():
+        while not await condition():
             await asyncio.sleep(0.005)
 
 
@@ -69,14 +69,14 @@ def query_server(url: str, statement: str) -> Any:
     return None if row is None else row[0]
 
 
-async def waits(url: str, event: str) -> None:
+async def wait_for_backend(url: str, event: str) -> None:
     """Wait until one of the log's backends is waiting."""
     counted = f"SELECT count(*) FROM pg_stat_activity WHERE wait_event = '{event}'"
     await until(lambda: asyncio.to_thread(lambda: query_server(url, counted) > 0))
 
 
 @contextmanager
-def role(place: LogDatabase, name: str, *also: str, log: str = "") -> Iterator[str]:
+def role(place: LogDatabase, name: str, *statements: str, log: str = "") -> Iterator[str]:
     """A role with all privileges in its own log until they are revoked, or only these in another."""
     known = psycopg.conninfo.conninfo_to_dict(dsn(log).conninfo) if log else {}
     database = str(known.get("dbname") or place.new_database())
@@ -84,7 +84,7 @@ def role(place: LogDatabase, name: str, *also: str, log: str = "") -> Iterator[s
         admin.execute(f"CREATE ROLE {name} LOGIN")  # type: ignore[arg-type]
         if not log:
             admin.execute(f"CREATE SCHEMA landed AUTHORIZATION {name}")  # type: ignore[arg-type]
-        for statement in also:
+        for statement in statements:
             admin.execute(statement)  # type: ignore[arg-type]
         try:
             yield place.url(user=name, database=database)
@@ -129,23 +129,23 @@ def absent_standby(place: LogDatabase) -> Iterator[None]:
         ThreadPoolExecutor(1) as thread,
     ):
         pid = committing.info.backend_pid
-        counts, end = False, time.monotonic() + 60
+        is_active, end = False, time.monotonic() + 60
         for _ in range(1_000):
             commit = thread.submit(committing.execute, probe)
-            while not commit.done() and not counts:
+            while not commit.done() and not is_active:
                 assert time.monotonic() < end, "the probe neither came through nor waited"
                 row = admin.execute(is_waiting, (pid,)).fetchone()
-                counts = row is not None and bool(row[0])
-            if counts:
+                is_active = row is not None and bool(row[0])
+            if is_active:
                 admin.execute("SELECT pg_cancel_backend(%s)", (pid,))
             commit.result(timeout=60)
-            if counts:
+            if is_active:
                 break
-        assert counts, "the server never waited for its standby"
+        assert is_active, "the server never waited for its standby"
         yield
 
 
-def failing_with(state: str, *, at_commit: bool = False, then: str = "") -> str:
+def failing_trigger(state: str, *, at_commit: bool = False, then: str = "") -> str:
     """SQL: a trigger under which every write of the log fails so, in the server's own words."""
     kind = "CONSTRAINT TRIGGER" if at_commit else "TRIGGER"
     deferred = "DEFERRABLE INITIALLY DEFERRED" if at_commit else ""
@@ -283,12 +283,14 @@ async def test_connecting_to_postgres_with_fsync_off_requires_accept_data_loss(
             ConfigurationError, match=r"fsync=off\)\. Change these settings, or pass --accept"
         ):
             await landed.log.connect(url)
-        facts: list[Any] = []
+        emitted: list[Any] = []
         log = await landed.log.connect(
-            url, accept_data_loss="true", on_event=lambda name, fields: facts.append((name, fields))
+            url,
+            accept_data_loss="true",
+            on_event=lambda name, fields: emitted.append((name, fields)),
         )
         await log.close()
-        assert "no durability" in dict(facts)["engine.opened"]["acknowledged"]
+        assert "no durability" in dict(emitted)["engine.opened"]["acknowledged"]
 
 
 async def test_the_postgres_log_upgrades_synchronous_commit_local_to_on_and_rejects_off_by_default(
@@ -301,7 +303,7 @@ async def test_the_postgres_log_upgrades_synchronous_commit_local_to_on_and_reje
         ) as url:
             async with opened(url) as engine:
                 reported = f"RAISE EXCEPTION 'it is %', ({used})"
-                query_server(url, failing_with("", then=reported))
+                query_server(url, failing_trigger("", then=reported))
                 errors: list[str] = []
                 engine._on_event = lambda _, fields, to=errors: to.append(fields["error"])  # type: ignore[assignment,misc]
                 expect(NotLoaded, await submit_request(engine, write(key(), 1)))
@@ -330,7 +332,7 @@ async def test_a_commit_that_waits_for_a_standby_is_neither_visible_nor_acknowle
         async with opened(url, **bounds) as engine:
             with absent_standby(postgres_place):
                 waiting = submit_request(engine, write(key(), 1))
-                await waits(url, "SyncRep")
+                await wait_for_backend(url, "SyncRep")
                 behind = submit_request(engine, write(key(2), 1))
                 assert await submit_request(engine, write(key(), 1)) == SequenceInFlight(
                     key(), 1, 1
@@ -346,12 +348,12 @@ async def test_a_commit_that_waits_for_a_standby_is_neither_visible_nor_acknowle
                     await engine.close()
                 assert "commit" in expect(Unknown, await waiting).detail
                 assert await submit_request(other, Read(key())) == AggregateMissing(key())
-                await waits(url, "SyncRep")
+                await wait_for_backend(url, "SyncRep")
 
-        async def is_through() -> bool:
+        async def is_committed() -> bool:
             return await submit_request(other, write(key(), 1)) == SequenceTaken(key(), 1, 1)
 
-        await until(is_through)
+        await until(is_committed)
 
 
 async def test_a_commit_whose_wait_for_a_standby_is_cancelled_has_an_unknown_outcome(
@@ -361,7 +363,7 @@ async def test_a_commit_whose_wait_for_a_standby_is_cancelled_has_an_unknown_out
     async with opened(url) as engine:
         with absent_standby(postgres_place):
             waiting = submit_request(engine, write(key(), 1))
-            await waits(url, "SyncRep")
+            await wait_for_backend(url, "SyncRep")
             query_server(
                 url,
                 "SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE wait_event = 'SyncRep'",
@@ -414,7 +416,7 @@ async def test_a_log_write_that_fails_with_a_postgres_error_stores_nothing_and_i
     url = postgres_place.new_log()
     async with opened(url) as engine:
         await submit_request(engine, write(key(), 1))
-        query_server(url, failing_with(state, at_commit=at_commit))
+        query_server(url, failing_trigger(state, at_commit=at_commit))
         rejected = await submit_request(engine, write(key(), 2))
         if reported is None:
             assert rejected == Busy()
@@ -434,7 +436,7 @@ async def test_the_log_overrides_a_postgres_roles_default_timeouts_and_isolation
     )
     with role(postgres_place, "hasty", *settings) as url:
         async with opened(url, lock_wait_s=0.05) as engine:
-            query_server(url, failing_with("", then="PERFORM pg_sleep(0.2)"))
+            query_server(url, failing_trigger("", then="PERFORM pg_sleep(0.2)"))
             assert await submit_request(engine, write(key(), 1)) == Appended((1,))
 
 
@@ -480,9 +482,9 @@ async def test_a_log_write_has_an_unknown_outcome_if_its_postgres_session_is_ter
     url = postgres_place.new_log()
     async with opened(url) as engine:
         await submit_request(engine, write(key(), 1))
-        query_server(url, failing_with("", at_commit=True, then="PERFORM pg_sleep(30)"))
+        query_server(url, failing_trigger("", at_commit=True, then="PERFORM pg_sleep(30)"))
         committing = submit_request(engine, write(key(), 2, at=1))
-        await waits(url, "PgSleep")
+        await wait_for_backend(url, "PgSleep")
         query_server(
             url,
             "SELECT pg_terminate_backend(pid, 5000) FROM pg_stat_activity "
@@ -530,11 +532,11 @@ async def test_a_write_with_an_out_of_range_client_sequence_returns_busy_and_sto
 
 def sessions_of(url: str) -> list[int]:
     """The processes of the server that work for the log's engine."""
-    requested = (
+    query = (
         "SELECT string_agg(pid::text, ' ') FROM pg_stat_activity "
         "WHERE application_name = 'landed' AND pid <> pg_backend_pid()"
     )
-    return [int(pid) for pid in query_server(url, requested).split()]
+    return [int(pid) for pid in query_server(url, query).split()]
 
 
 async def test_the_log_engine_closes_although_its_postgres_sessions_are_frozen(

@@ -23,11 +23,11 @@ from tests.support.commit_gate import PostgresGate
 from tests.support.logs_on_postgres import LogDatabase, connect_directly, dsn
 from tests.support.postgres import Cluster, cluster
 
-PATIENT = replace(Limits(), commit_wait_s=90.0, feed_poll_s=0.01)
+LIMITS = replace(Limits(), commit_wait_s=90.0, feed_poll_s=0.01)
 
 
 @asynccontextmanager
-async def opened(url: str, limits: Limits = PATIENT) -> AsyncIterator[PostgresEngine]:
+async def opened(url: str, limits: Limits = LIMITS) -> AsyncIterator[PostgresEngine]:
     engine = await open_postgres(dsn(url), limits=limits, clock=SystemClock())
     try:
         yield engine
@@ -35,13 +35,13 @@ async def opened(url: str, limits: Limits = PATIENT) -> AsyncIterator[PostgresEn
         await engine.close()
 
 
-async def fed(engine: PostgresEngine, after: int, wait_ms: int = 0) -> tuple[FeedEntry, ...]:
+async def read_feed(engine: PostgresEngine, after: int, wait_ms: int = 0) -> tuple[FeedEntry, ...]:
     return expect(FeedPage, await submit_request(engine, FeedRead(after, wait_ms=wait_ms))).entries
 
 
-async def until(is_so: Callable[[], Awaitable[bool]]) -> None:
+async def until(condition: Callable[[], Awaitable[bool]]) -> None:
     async with asyncio.timeout(60):
-        while not await is_so():
+        while not await condition():
             await asyncio.sleep(0.005)
 
 
@@ -76,20 +76,22 @@ async def test_the_feed_waits_for_an_earlier_open_write_and_delivers_each_entry_
         polls = 0
         deadline = asyncio.get_running_loop().time() + open_s
         while polls < 5 or asyncio.get_running_loop().time() < deadline:
-            assert await fed(watcher, cursor) == (), "an open transaction may still come before it"
+            assert await read_feed(watcher, cursor) == (), (
+                "an open transaction may still come before it"
+            )
             polls += 1
             await asyncio.sleep(0.02)
         gate.release()
         assert await held == Appended((1,))
-        entries = list(await fed(watcher, cursor))
+        entries = list(await read_feed(watcher, cursor))
         assert [entry.key for entry in entries] == [key(1), key(2)]
         assert entries[0].position < entries[1].position
         if open_s < 30:
             first = expect(FeedPage, await watching).entries
             assert entries[: len(first)] == list(first) != []
     async with opened(url) as restarted:
-        assert list(await fed(restarted, cursor)) == entries
-        assert await fed(restarted, entries[0].position) == (entries[1],)
+        assert list(await read_feed(restarted, cursor)) == entries
+        assert await read_feed(restarted, entries[0].position) == (entries[1],)
 
 
 async def test_a_rolled_back_write_neither_appears_in_the_feed_nor_blocks_later_entries(
@@ -103,13 +105,13 @@ async def test_a_rolled_back_write_neither_appears_in_the_feed_nor_blocks_later_
         lost = submit_request(failing, write(key(1), 1))
         await until(lambda: asyncio.to_thread(lambda: open_writers(url) == 1))
         await submit_request(other, write(key(2), 1))
-        assert await fed(other, 0) == ()
+        assert await read_feed(other, 0) == ()
         waiting = submit_request(other, FeedRead(0, wait_ms=30_000))
         gate.release()
         expect(Unknown, await lost)
         assert [e.key for e in expect(FeedPage, await waiting).entries] == [key(2)]
         assert await submit_request(failing, write(key(1), 1)) == Appended((1,))
-        assert [e.key for e in await fed(other, 0)] == [key(2), key(1)]
+        assert [e.key for e in await read_feed(other, 0)] == [key(2), key(1)]
 
 
 async def test_an_unrelated_open_transaction_delays_the_feed_and_loses_nothing(
@@ -117,10 +119,10 @@ async def test_an_unrelated_open_transaction_delays_the_feed_and_loses_nothing(
 ) -> None:
     url = postgres_place.new_log()
     async with opened(url) as engine:
-        with postgres_place.admin() as stranger, stranger.transaction():
-            stranger.execute("SELECT pg_current_xact_id()")
+        with postgres_place.admin() as unrelated, unrelated.transaction():
+            unrelated.execute("SELECT pg_current_xact_id()")
             assert await submit_request(engine, write(key(1), 1)) == Appended((1,))
-            assert await fed(engine, 0) == ()
+            assert await read_feed(engine, 0) == ()
             waiting = submit_request(engine, FeedRead(0, wait_ms=30_000))
         assert len(expect(FeedPage, await waiting).entries) == 1
 
@@ -133,7 +135,7 @@ async def test_a_waiting_feed_read_gets_another_writers_commit_after_many_empty_
         for seq in (1, 2):
             cursor = engine.position
             for _ in range(50):
-                assert await fed(watcher, cursor) == ()
+                assert await read_feed(watcher, cursor) == ()
             waiting = submit_request(watcher, FeedRead(cursor, wait_ms=30_000))
             await submit_request(engine, write(key(), seq))
             assert len(expect(FeedPage, await waiting).entries) == 1
@@ -142,7 +144,7 @@ async def test_a_waiting_feed_read_gets_another_writers_commit_after_many_empty_
 async def test_a_waiting_feed_read_returns_without_polling_when_the_same_process_commits(
     postgres_place: LogDatabase,
 ) -> None:
-    limits = replace(PATIENT, feed_poll_s=600.0)
+    limits = replace(LIMITS, feed_poll_s=600.0)
     async with opened(postgres_place.new_log(), limits) as engine:
         waiting = submit_request(engine, FeedRead(0, wait_ms=30_000))
         await asyncio.sleep(0.05)
@@ -157,13 +159,13 @@ async def test_after_a_standby_promotion_new_feed_positions_exceed_all_earlier_o
     url = postgres_place.new_log()
     async with opened(url) as engine:
         await submit_request(engine, write(key(), 1))
-        (first,) = await fed(engine, 0)
+        (first,) = await read_feed(engine, 0)
         identity = engine.identity
         with connect_directly(url) as connection:
             connection.execute("UPDATE landed.landed_log SET timeline = 'another'")
         assert isinstance(await submit_request(engine, write(key(), 2)), Busy)
         assert await submit_request(engine, write(key(), 2)) == Appended((2,))
-        (second,) = await fed(engine, first.position)
+        (second,) = await read_feed(engine, first.position)
         assert second.position - first.position >= MARGIN << ORDINAL_BITS
         assert engine.identity.restore_epoch == identity.restore_epoch + 1, "it has no standby"
         assert await submit_request(engine, write(key(), 2)) == SequenceTaken(key(), 2, 2)
@@ -173,17 +175,17 @@ def dump(source: Cluster, url: str, target: Cluster) -> str:
     """Copy a log into another cluster with pg_dump and psql; returns its URL there."""
     database = str(psycopg.conninfo.conninfo_to_dict(dsn(url).conninfo)["dbname"])
     target.create(name=database)
-    at = {**os.environ, "PGUSER": "postgres", "PGDATABASE": database}
+    environment = {**os.environ, "PGUSER": "postgres", "PGDATABASE": database}
     sql = subprocess.run(
         [source.binaries / "pg_dump", "-n", "landed"],
-        env={**at, "PGHOST": str(source.sockets)},
+        env={**environment, "PGHOST": str(source.sockets)},
         check=True,
         timeout=120,
         capture_output=True,
     ).stdout
     subprocess.run(
         [source.binaries / "psql", "-q", "-v", "ON_ERROR_STOP=1"],
-        env={**at, "PGHOST": str(target.sockets)},
+        env={**environment, "PGHOST": str(target.sockets)},
         input=sql,
         check=True,
         timeout=120,
@@ -202,24 +204,24 @@ async def test_a_log_restored_into_a_fresh_postgres_cluster_keeps_its_feed_order
     async with opened(url) as engine:
         for seq in (1, 2, 3):
             await submit_request(engine, write(key(), seq))
-        before = await fed(engine, 0)
+        before = await read_feed(engine, 0)
         identity = engine.identity
-    with cluster() as younger:
-        with psycopg.connect(younger.conninfo()) as connection:
+    with cluster() as new_cluster:
+        with psycopg.connect(new_cluster.conninfo()) as connection:
             row = connection.execute("SELECT pg_current_xact_id()::text::bigint").fetchone()
             assert row is not None
             assert row[0] << ORDINAL_BITS < before[-1].position, "it is younger"
-        copy = await asyncio.to_thread(dump, postgres_place.cluster, url, younger)
+        copy = await asyncio.to_thread(dump, postgres_place.cluster, url, new_cluster)
         async with opened(copy) as engine:
             assert engine.identity == identity._replace(restore_epoch=identity.restore_epoch + 1)
-            assert await fed(engine, 0) == before
+            assert await read_feed(engine, 0) == before
             assert await submit_request(engine, write(key(), 3)) == SequenceTaken(key(), 3, 3)
             assert await submit_request(engine, write(key(), 4)) == Appended((4,))
-            (new,) = await fed(engine, before[-1].position)
+            (new,) = await read_feed(engine, before[-1].position)
             assert new.version == 4
             raised = engine.identity
         async with opened(copy) as engine:
             assert engine.identity == raised, "it is raised once"
-            assert await fed(engine, 0) == (*before, new)
+            assert await read_feed(engine, 0) == (*before, new)
     async with opened(url) as engine:
         assert engine.identity == identity, "the original did not move"

@@ -16,11 +16,11 @@ from landed.log.storage.interface import submit_request
 from landed.log.storage.postgres.commit import BEGIN, DEAD, LOAD, LOCK, SETTINGS, TRY_LOCK, WRITE
 from landed.log.storage.postgres.sessions import BoundStatement, Statement, StatementPipeline
 from tests.log.conformance.suite.harness import expect, key, write
-from tests.log.projections.test_interface import CLIENT, met, step
+from tests.log.projections.test_interface import CLIENT, bind, step
 from tests.support.logs_on_postgres import LogDatabase, connect_directly
 from tests.system.log.test_postgres_faults import opened, query_server, role
 
-COMPILED_FROM = 100_000
+JIT_ABOVE_COST = 100_000
 """The default value of ``jit_above_cost``."""
 
 
@@ -46,7 +46,7 @@ async def test_a_postgres_log_write_runs_with_jit_compilation_turned_off(
             [BoundStatement(BEGIN), BoundStatement(SETTINGS, (b"1s", b"1s", b"1s", b"on"))]
         )
         costs = [cost_of(connection, each) for each in (LOCK, TRY_LOCK, LOAD, WRITE, DEAD)]
-    assert max(costs) < COMPILED_FROM, costs
+    assert max(costs) < JIT_ABOVE_COST, costs
 
 
 def cost_of(connection: psycopg.Connection[Any], statement: Statement) -> float:
@@ -54,8 +54,8 @@ def cost_of(connection: psycopg.Connection[Any], statement: Statement) -> float:
     text = statement.sql.decode()
     count = max(int(number) for number in re.findall(r"\$(\d+)", text))
     connection.execute(f"PREPARE dear AS {text}")  # type: ignore[call-overload]
-    nothing = ", ".join(["NULL"] * count)
-    found = connection.execute(f"EXPLAIN (FORMAT JSON) EXECUTE dear ({nothing})").fetchone()  # type: ignore[call-overload]
+    nulls = ", ".join(["NULL"] * count)
+    found = connection.execute(f"EXPLAIN (FORMAT JSON) EXECUTE dear ({nulls})").fetchone()  # type: ignore[call-overload]
     connection.execute("DEALLOCATE dear")
     return float(found[0][0]["Plan"]["Total Cost"])
 
@@ -86,7 +86,7 @@ async def test_landed_never_uses_same_named_functions_or_tables_planted_in_the_p
             assert len(expect(FeedPage, await submit_request(engine, FeedRead(0))).entries) == 1
         projection = PostgresProjection(url, name="p", client_id=CLIENT, state_type=int)
         async with projection.running():
-            await met(projection)
+            await bind(projection)
             await projection.record([step(base=0, version=1)])
         for table in ("landed_schema", "landed_log", "landed_projections"):
             assert query_server(url, f"SELECT pg_catalog.count(*) FROM public.{table}") == 0

@@ -39,7 +39,7 @@ class Writers:
             assert process.stdin is not None
             process.stdin.write(line)
             process.stdin.flush()
-        return [self._reported(process) for process in self._processes]
+        return [self._read_responses(process) for process in self._processes]
 
     @staticmethod
     def _reported(process: subprocess.Popen[str]) -> Responses:
@@ -93,13 +93,13 @@ async def test_concurrent_two_aggregate_writes_from_several_processes_never_dead
     postgres_place: LogDatabase, rounds: int
 ) -> None:
     url = postgres_place.new_log()
-    draw = random.Random(4)
+    rng = random.Random(4)
     sent: Counter[int] = Counter()
     seqs: Counter[tuple[int, int]] = Counter()
 
     def transfer(client: int) -> dict[str, Any]:
         parts = []
-        for number in draw.sample(range(1, 7), 2):
+        for number in rng.sample(range(1, 7), 2):
             seqs[client, number] += 1
             sent[number] += 1
             parts.append([number, seqs[client, number], None])

@@ -11,7 +11,7 @@ import pytest
 
 from landed._internal.errors import ConfigurationError
 from landed.log import PostgresProjection
-from tests.log.projections.test_interface import CLIENT, look, met, step
+from tests.log.projections.test_interface import CLIENT, bind, load_view, step
 from tests.support.logs_on_postgres import LogDatabase
 from tests.system.log.test_postgres_pooler import PGBOUNCER, pooler
 
@@ -36,14 +36,14 @@ async def test_a_projection_behind_a_pooler_uses_no_session_state(
             both = [PostgresProjection(f"{url}?prepare=off", **options) for _ in range(2)]
             for one in both:
                 await stack.enter_async_context(one.running())
-                await met(one)
+                await bind(one)
             for version in range(1, 31):
                 one, other = both[version % 2], both[(version + 1) % 2]
                 results = ((version, 9e4),)
                 await one.record(
                     [step(base=version - 1, version=version, recorded_results=results)]
                 )
-                view = await look(other, event=version)
+                view = await load_view(other, event=version)
                 assert (view.version, view.recorded is not None) == (version, True)
             with psycopg.connect(
                 f"host=127.0.0.1 port={port} user={ROLE} dbname={database}"

@@ -57,29 +57,31 @@ def check(
     ``expired`` names keys that may have run again after their window; ``unreadable`` accounts whose
     history was deleted or trimmed, so that absence proves nothing.
     """
-    where: dict[UUID, list[UUID]] = defaultdict(list)
+    accounts_by_key: dict[UUID, list[UUID]] = defaultdict(list)
     for account, batches in histories.items():
         for batch in batches:
             if batch.client_id in own:
                 for event in batch.events:
                     assert event.event_id is not None
-                    where[event.event_id].append(account)
-    for key, accounts in where.items():
+                    accounts_by_key[event.event_id].append(account)
+    for key, accounts in accounts_by_key.items():
         if key not in expired:
             assert len(set(accounts)) == len(accounts), f"{key} is written twice: {accounts}"
     results: dict[UUID, Any] = {}
-    reported: dict[UUID, list[CompletedCall]] = defaultdict(list)
+    calls_by_key: dict[UUID, list[CompletedCall]] = defaultdict(list)
     for call in calls:
-        reported[call.key].append(call)
+        calls_by_key[call.key].append(call)
         if isinstance(call.outcome, Done):
             for account in set(accounts_of(call.order)) - unreadable:
-                assert account in where[call.key], f"{call} is not in the log"
+                assert account in accounts_by_key[call.key], f"{call} is not in the log"
             if call.outcome.source is not ResponseSource.REBUILT and call.key not in expired:
                 first = results.setdefault(call.key, call.outcome.results)
                 assert first == call.outcome.results, f"{call.key} got two responses"
-    for key, of_key in reported.items():
-        if all(call.outcome.applied is Applied.NOT_APPLIED for call in of_key):
-            assert not where[key], f"{key} returned 'not applied' and is in {where[key]}"
+    for key, key_calls in calls_by_key.items():
+        if all(call.outcome.applied is Applied.NOT_APPLIED for call in key_calls):
+            assert not accounts_by_key[key], (
+                f"{key} returned 'not applied' and is in {accounts_by_key[key]}"
+            )
     _check_parts(histories, unreadable)
 
 

@@ -23,7 +23,13 @@ from landed.log.projections.base import Projection
 from landed.log.storage.interface import Engine
 from landed.log.storage.postgres import open_postgres
 from landed.log.storage.sqlite import open_sqlite
-from tests.log.commands.scenarios.fleet import Fleet, Replica, Stage, in_memory, on_memory
+from tests.log.commands.scenarios.fleet import (
+    Backends,
+    Fleet,
+    Replica,
+    make_memory_projection,
+    open_memory_engine,
+)
 from tests.support.logs_on_postgres import LogDatabase, dsn
 from tests.support.shared_state import shared_states  # noqa: F401  # a fixture
 
@@ -53,7 +59,7 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
 def engine(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> str:
     """Put an engine under the fleets of this test."""
     name: str = getattr(request, "param", "memory")
-    opener: Any = on_memory
+    opener: Any = open_memory_engine
     if name == "sqlite":
         numbers = count(1)
 
@@ -67,7 +73,7 @@ def engine(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch, tmp_
         async def opener(limits: Limits, clock: Clock) -> Engine:
             return await open_postgres(dsn(place.new_log()), limits=limits, clock=clock)
 
-    monkeypatch.setattr(Stage, "open_queue", staticmethod(opener))
+    monkeypatch.setattr(Backends, "open_engine", staticmethod(opener))
     return name
 
 
@@ -75,15 +81,15 @@ def engine(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch, tmp_
 def backend(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> str:
     """Put the fleets of this test on a projection."""
     name: str = getattr(request, "param", "memory")
-    make: Any = in_memory
+    make: Any = make_memory_projection
     if name == "postgres":
         states = request.getfixturevalue("shared_states")
 
         def make(fleet: Fleet, replica: Replica) -> Projection[Any]:
-            if replica.shares not in fleet.shared:
-                fleet.shared[replica.shares] = states.name()
-            name = fleet.shared[replica.shares]
+            if replica.projection_group not in fleet.shared:
+                fleet.shared[replica.projection_group] = states.name()
+            name = fleet.shared[replica.projection_group]
             return states.projection(name, fleet.identity.client_id, fleet.clock.monotonic_ms)
 
-    monkeypatch.setattr(Stage, "make_projection", staticmethod(make))
+    monkeypatch.setattr(Backends, "make_projection", staticmethod(make))
     return name

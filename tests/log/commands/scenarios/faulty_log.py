@@ -53,7 +53,7 @@ class Respond:
 
 
 @dataclass(frozen=True)
-class LandAt:
+class ReportVersion:
     """The write is committed, and the response names this version."""
 
     version: int
@@ -64,7 +64,7 @@ class Pass:
     """Nothing special."""
 
 
-Fault = LoseResponse | LoseRequest | DelayApply | Respond | LandAt | Pass
+Fault = LoseResponse | LoseRequest | DelayApply | Respond | ReportVersion | Pass
 
 
 class Pause:
@@ -72,14 +72,14 @@ class Pause:
 
     def __init__(self) -> None:
         self.reached = asyncio.Event()
-        self._go = asyncio.Event()
+        self._resumed = asyncio.Event()
 
-    async def stop(self) -> None:
+    async def wait(self) -> None:
         self.reached.set()
-        await self._go.wait()
+        await self._resumed.wait()
 
-    def go_on(self) -> None:
-        self._go.set()
+    def resume(self) -> None:
+        self._resumed.set()
 
 
 class FaultyLog:
@@ -126,12 +126,12 @@ class FaultyLog:
         self._pauses.setdefault(point, deque()).append(pause)
         return pause
 
-    async def settle(self) -> None:
+    async def wait_for_delayed_writes(self) -> None:
         """Wait until every delayed write has arrived."""
         await asyncio.gather(*self._late)
 
     async def write(self, write: Write, *, timeout_s: float | None = None) -> Appended:
-        await self._at("before_send")
+        await self._pause_at("before_send")
         self._fail_if_down()
         self.writes.append(write)
         if self.is_stuck:
@@ -146,30 +146,30 @@ class FaultyLog:
             case DelayApply(delay_s):
                 self._late.append(asyncio.ensure_future(self._arrive_late(write, delay_s)))
                 raise OutcomeUnknownError("timeout")
-            case LoseResponse() | LandAt() | Pass():
+            case LoseResponse() | ReportVersion() | Pass():
                 pass
         try:
-            landed = await self._log.write(write, timeout_s=timeout_s)
+            appended = await self._log.write(write, timeout_s=timeout_s)
         except LandedError as error:
             if isinstance(fault, LoseResponse):
                 raise OutcomeUnknownError("eof") from error
             raise
         if isinstance(fault, LoseResponse):
             raise OutcomeUnknownError("eof")
-        await self._at("after_send")
-        if isinstance(fault, LandAt):
+        await self._pause_at("after_send")
+        if isinstance(fault, ReportVersion):
             return Appended((fault.version,))
-        return landed
+        return appended
 
     async def read(self, read: Read, *, timeout_s: float | None = None) -> Page:
-        await self._at("before_read")
+        await self._pause_at("before_read")
         self._fail_if_down()
         self.reads.append(read)
         fault = self.read_script.popleft() if self.read_script else Pass()
         if isinstance(fault, Respond):
             raise fault.error
         page = await self._log.read(read, timeout_s=timeout_s)
-        await self._at("after_read")
+        await self._pause_at("after_read")
         return page
 
     def read_all(self, read: Read) -> AsyncIterator[Batch]:
@@ -192,7 +192,7 @@ class FaultyLog:
         return await self._log.feed(read, timeout_s=timeout_s)
 
     async def info(self, *, timeout_s: float | None = None) -> LogInfo:
-        await self._at("before_info")
+        await self._pause_at("before_info")
         self._fail_if_down()
         return await self._log.info(timeout_s=timeout_s)
 
@@ -214,10 +214,10 @@ class FaultyLog:
         if self.is_down:
             raise ConnectFailedError("nobody listens there")
 
-    async def _at(self, point: str) -> None:
+    async def _pause_at(self, point: str) -> None:
         waiting = self._pauses.get(point)
         if waiting:
-            await waiting.popleft().stop()
+            await waiting.popleft().wait()
 
     async def _arrive_late(self, write: Write, delay_s: float) -> None:
         await asyncio.sleep(delay_s)

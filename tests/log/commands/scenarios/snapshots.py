@@ -5,7 +5,7 @@ from __future__ import annotations
 from demo.banking.domain import Accounts, account_key
 from landed.log.ids import AggregateKey
 from landed.log.model import ANY, Event, Write
-from tests.log.commands.scenarios.fleet import FOREIGNER, Fleet
+from tests.log.commands.scenarios.fleet import OTHER_CLIENT, Fleet
 
 SNAPSHOT = 9
 
@@ -18,9 +18,9 @@ class SnapshotAccounts(Accounts):
         return event.type_major == SNAPSHOT
 
 
-async def take_snapshot(it: Fleet, account: object, balance: int) -> None:
+async def take_snapshot(fleet: Fleet, account: object, balance: int) -> None:
     """An operator's tool writes the balance down, under its own client id."""
     event = Event.new(SNAPSHOT, b"%d" % balance, client_seq=1, event_id=None)
-    await it.log.write(
-        Write.to(account_key(account), [event], client_id=FOREIGNER, expected_version=ANY)
+    await fleet.log.write(
+        Write.to(account_key(account), [event], client_id=OTHER_CLIENT, expected_version=ANY)
     )

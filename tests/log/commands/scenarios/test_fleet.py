@@ -10,21 +10,21 @@ from landed.log import Done, ServiceIdentity
 from landed.log.commands.models import Applied, ResponseSource, StateAt, Unresolved
 from landed.log.model import ANY, Write
 from tests.log.commands.scenarios.fleet import (
-    FOREIGNER,
+    OTHER_CLIENT,
     SERVICE,
     X,
     Y,
     deposit_event,
-    done,
-    fleet,
+    expect_done,
     key,
+    open_fleet,
 )
 
 
 async def test_five_replicas_and_500_requests_with_duplicates_keep_balances_correct() -> None:
     rng = Random(77)
     accounts = [X, Y, key("account Z")]
-    async with fleet(5, holding=10_000) as it:
+    async with open_fleet(5, balance=10_000) as fleet:
         requests: list[tuple[BankOrder, str]] = []
         for number in range(500):
             if requests and rng.random() < 0.2:
@@ -39,38 +39,38 @@ async def test_five_replicas_and_500_requests_with_duplicates_keep_balances_corr
         for start in range(0, len(requests), 5):
             await asyncio.gather(
                 *[
-                    rng.choice(it.replicas).do(order, key(name))
+                    rng.choice(fleet.replicas).execute(order, key(name))
                     for order, name in requests[start : start + 5]
                 ]
             )
-        assert sum(isinstance(call.outcome, Done) for call in it.calls) > 250
+        assert sum(isinstance(call.outcome, Done) for call in fleet.calls) > 250
 
 
 async def test_a_command_executes_although_another_service_wrote_a_different_event_with_the_same_id() -> (
     None
 ):
-    async with fleet(2) as it:
-        a, b = it.replicas
-        await it.write_foreign(X, 7, event_id=key("K1"))
-        first = done(await a.deposit(X, 50, key("K1")))
+    async with open_fleet(2) as fleet:
+        a, b = fleet.replicas
+        await fleet.deposit_as_other_client(X, 7, event_id=key("K1"))
+        first = expect_done(await a.deposit(X, 50, key("K1")))
         assert (first.source, first.result.balance_cents) == (ResponseSource.FRESH, 157)
-        await it.write_foreign(X, 50, client_seq=2, event_id=key("K1"))
-        assert done(await b.deposit(X, 50, key("K1"))).results == first.results
-        assert await it.count(key("K1")) == 1
+        await fleet.deposit_as_other_client(X, 50, client_seq=2, event_id=key("K1"))
+        assert expect_done(await b.deposit(X, 50, key("K1"))).results == first.results
+        assert await fleet.count(key("K1")) == 1
 
 
 async def test_a_request_already_written_under_an_unknown_client_id_returns_unknown_and_writes_nothing() -> (
     None
 ):
-    async with fleet(2) as it:
-        a, b = it.replicas
-        await it.write_foreign(X, 50, event_id=key("K1"))
+    async with open_fleet(2) as fleet:
+        a, b = fleet.replicas
+        await fleet.deposit_as_other_client(X, 50, event_id=key("K1"))
         assert await b.loop.read_state(account_key(X)) == StateAt(150, 2)
         for replica in (a, b):  # found while it folds, and among what it has folded before
             outcome = await replica.deposit(X, 50, key("K1"))
             assert isinstance(outcome, Unresolved)
-            assert (outcome.applied, str(FOREIGNER) in outcome.detail) == (Applied.UNKNOWN, True)
-        assert await it.count(key("K1")) == 0
+            assert (outcome.applied, str(OTHER_CLIENT) in outcome.detail) == (Applied.UNKNOWN, True)
+        assert await fleet.count(key("K1")) == 0
 
 
 async def test_a_services_previous_client_id_counts_for_deduplication_but_not_for_client_sequences() -> (
@@ -79,10 +79,10 @@ async def test_a_services_previous_client_id_counts_for_deduplication_but_not_fo
     new = ServiceIdentity.from_config(
         "0d9e9cd1-0000-4000-8000-000000000002", other_client_ids=[SERVICE]
     )
-    async with fleet(1, holding=None, identity=new) as it:
-        (a,) = it.replicas
+    async with open_fleet(1, balance=None, identity=new) as fleet:
+        (a,) = fleet.replicas
         event = deposit_event(50, 700, key("K1"))
-        await it.log.write(
+        await fleet.log.write(
             Write.to(
                 account_key(X),
                 [event],
@@ -90,14 +90,14 @@ async def test_a_services_previous_client_id_counts_for_deduplication_but_not_fo
                 expected_version=ANY,
             )
         )
-        assert done(await a.deposit(X, 50, key("K1"))).source is ResponseSource.ORIGINAL
-        done(await a.deposit(X, 1, key("K2")))
+        assert expect_done(await a.deposit(X, 50, key("K1"))).source is ResponseSource.ORIGINAL
+        expect_done(await a.deposit(X, 1, key("K2")))
         assert a.sent_seqs() == [1]
 
 
 async def test_a_read_of_sufficiently_recent_cached_state_does_not_query_the_log() -> None:
-    async with fleet(1) as it:
-        (a,) = it.replicas
+    async with open_fleet(1) as fleet:
+        (a,) = fleet.replicas
         assert await a.loop.read_state(account_key(X)) == StateAt(100, 1)
         reads = len(a.log.reads)
         assert await a.loop.read_state(account_key(X), at_least=1) == StateAt(100, 1)

@@ -6,7 +6,7 @@ import pytest
 
 from landed._internal.errors import StorageError
 from landed.log.commands.models import Applied, ResponseSource, Unavailable
-from tests.log.commands.scenarios.fleet import X, done, fleet, key
+from tests.log.commands.scenarios.fleet import X, expect_done, key, open_fleet
 
 BROKEN = StorageError("the projection is broken")
 
@@ -14,42 +14,42 @@ BROKEN = StorageError("the projection is broken")
 async def test_a_command_succeeds_and_its_retry_is_replayed_even_if_the_projection_update_fails() -> (
     None
 ):
-    async with fleet(2) as it:
-        a, b = it.replicas
+    async with open_fleet(2) as fleet:
+        a, b = fleet.replicas
         await a.loop.read_state(a.key_of(X))
         a.projection.record_script.append(BROKEN)
-        first = done(await a.deposit(X, 50, key("K1")))
+        first = expect_done(await a.deposit(X, 50, key("K1")))
         assert first.source is ResponseSource.FRESH
-        assert ("loop.record_failed") in [name for name, _ in a.facts]
-        (view,) = await a.projection.load((a.key_of(X),), key("K1"), it.domain)
+        assert ("loop.record_failed") in [name for name, _ in a.emitted]
+        (view,) = await a.projection.load((a.key_of(X),), key("K1"), fleet.domain)
         assert (view.version, view.recorded) == (1, None), "neither moved without the other"
         for replica in (b, a):
-            again = done(await replica.deposit(X, 50, key("K1")))
+            again = expect_done(await replica.deposit(X, 50, key("K1")))
             assert (again.source, again.results) == (ResponseSource.ORIGINAL, first.results)
 
 
 async def test_a_late_projection_update_keeps_the_newer_version_and_the_stored_response() -> None:
-    async with fleet(2) as it:
-        a, b = it.replicas
-        await it.pass_time(1.0)
+    async with open_fleet(2) as fleet:
+        a, b = fleet.replicas
+        await fleet.pass_time(1.0)
         pause = a.pause_record()
         request = a.start_deposit(X, 50, key("K1"))
         await pause.reached.wait()
-        await it.pass_time(50.0)
+        await fleet.pass_time(50.0)
         await b.deposit(X, 1, key("K2"))
         await a.loop.read_state(a.key_of(X))
-        pause.go_on()
-        first = done(await request)
-        (view,) = await a.projection.load((a.key_of(X),), key("K1"), it.domain)
+        pause.resume()
+        first = expect_done(await request)
+        (view,) = await a.projection.load((a.key_of(X),), key("K1"), fleet.domain)
         assert view.version == 3
-        await it.pass_time(89.0)
-        again = done(await a.deposit(X, 50, key("K1")))
+        await fleet.pass_time(89.0)
+        again = expect_done(await a.deposit(X, 50, key("K1")))
         assert (again.source, again.results) == (ResponseSource.ORIGINAL, first.results)
 
 
 async def test_a_command_is_reported_as_not_applied_if_the_projection_cannot_be_loaded() -> None:
-    async with fleet(1) as it:
-        (a,) = it.replicas
+    async with open_fleet(1) as fleet:
+        (a,) = fleet.replicas
         a.projection.load_script.extend([BROKEN] * 5)
         outcome = await a.deposit(X, 50, key("K1"))
         assert isinstance(outcome, Unavailable), outcome
@@ -58,8 +58,8 @@ async def test_a_command_is_reported_as_not_applied_if_the_projection_cannot_be_
 
 
 async def test_a_command_sends_no_write_if_the_projection_cannot_be_stored() -> None:
-    async with fleet(1) as it:
-        (a,) = it.replicas
+    async with open_fleet(1) as fleet:
+        (a,) = fleet.replicas
         a.projection.advance_script.extend([BROKEN] * 5)
         outcome = await a.deposit(X, 50, key("K1"))
         assert isinstance(outcome, Unavailable), outcome
@@ -70,16 +70,16 @@ async def test_a_command_sends_no_write_if_the_projection_cannot_be_stored() -> 
 async def test_an_account_evicted_during_projection_catch_up_is_rebuilt_from_its_first_event() -> (
     None
 ):
-    async with fleet(1, aggregates_max=1) as it:
-        (a,) = it.replicas
-        first = done(await a.deposit(X, 50, key("K1")))
-        await it.write_foreign(X, 1)
+    async with open_fleet(1, aggregates_max=1) as fleet:
+        (a,) = fleet.replicas
+        first = expect_done(await a.deposit(X, 50, key("K1")))
+        await fleet.deposit_as_other_client(X, 1)
         pause = a.log.pause("after_read")
         request = a.start_deposit(X, 7, key("K2"))
         await pause.reached.wait()
-        done(await a.deposit(key("another account"), 5, key("K3")))
-        pause.go_on()
-        outcome = done(await request)
+        expect_done(await a.deposit(key("another account"), 5, key("K3")))
+        pause.resume()
+        outcome = expect_done(await request)
         assert outcome.result.balance_cents == 158
-        again = done(await a.deposit(X, 50, key("K1")))
+        again = expect_done(await a.deposit(X, 50, key("K1")))
         assert (again.source, again.results) == (ResponseSource.ORIGINAL, first.results)

@@ -13,14 +13,21 @@ import pytest
 
 from landed.log.commands.models import ResponseSource
 from landed.log.projections.memory import MemoryProjection, _Aggregate
-from tests.log.commands.scenarios.fleet import Fleet, StoryProjection, X, done, fleet, key
+from tests.log.commands.scenarios.fleet import (
+    FaultyProjection,
+    Fleet,
+    X,
+    expect_done,
+    key,
+    open_fleet,
+)
 
 
 class _Cursors(dict[Any, Any]):
     """States and cursors that all replicas share."""
 
 
-class HalfShared(StoryProjection):
+class HalfShared(FaultyProjection):
     """Folds into shared cursors, and does not share its stored responses."""
 
     def __init__(self, shared: _Cursors, inner: MemoryProjection[Any]) -> None:
@@ -50,30 +57,32 @@ class HalfShared(StoryProjection):
             self._shared[step.key] = self.inner._aggregates[step.key.packed]
 
 
-async def _retry_on_the_other_replica(it: Fleet) -> None:
-    a, b = it.replicas
+async def _retry_on_the_other_replica(fleet: Fleet) -> None:
+    a, b = fleet.replicas
     await a.loop.read_state(a.key_of(X))
     await b.loop.read_state(b.key_of(X))
-    done(await a.deposit(X, 50, key("K1")))
-    it.last = await b.deposit(X, 50, key("K1"))
+    expect_done(await a.deposit(X, 50, key("K1")))
+    fleet.last_outcome = await b.deposit(X, 50, key("K1"))
 
 
-async def _story_on_half_shared_projections() -> None:
-    async with fleet(2) as it:
+async def _retry_with_half_shared_projections() -> None:
+    async with open_fleet(2) as fleet:
         shared = _Cursors()
-        for replica in it.replicas:
+        for replica in fleet.replicas:
             inner: MemoryProjection[Any] = MemoryProjection(clock=replica.clock)
             replica.use(HalfShared(shared, inner))
-        await _retry_on_the_other_replica(it)
-        assert done(it.last).source is ResponseSource.FRESH, "no error fires anywhere"
-        assert await it.count(key("K1")) == 2
+        await _retry_on_the_other_replica(fleet)
+        assert expect_done(fleet.last_outcome).source is ResponseSource.FRESH, (
+            "no error fires anywhere"
+        )
+        assert await fleet.count(key("K1")) == 2
 
 
 async def test_a_retry_is_written_twice_if_replicas_share_a_projection_position_but_not_stored_responses() -> (
     None
 ):
     with pytest.raises(AssertionError, match="is written twice"):
-        await _story_on_half_shared_projections()
+        await _retry_with_half_shared_projections()
 
 
 def test_the_memory_projection_constructor_accepts_only_a_size_limit_and_a_clock() -> None:

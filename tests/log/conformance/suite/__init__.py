@@ -3,7 +3,7 @@
 Start with registry.py; trial.py is the harness.
 """
 
-from tests.log.conformance.suite.harness import EngineUnderTest, Opener
+from tests.log.conformance.suite.harness import LogUnderTest, Opener
 from tests.log.conformance.suite.registry import (
     Requirement,
     all_requirements,
@@ -11,7 +11,7 @@ from tests.log.conformance.suite.registry import (
 )
 
 __all__ = [
-    "EngineUnderTest",
+    "LogUnderTest",
     "Opener",
     "Requirement",
     "all_requirements",

@@ -15,111 +15,111 @@ from landed.log.model import (
     Unknown,
     VersionConflict,
 )
-from tests.log.conformance.suite.harness import EngineUnderTest, expect, key, write
+from tests.log.conformance.suite.harness import LogUnderTest, expect, key, write
 from tests.log.conformance.suite.registry import requirement
 
 
 @requirement()
 async def a_failed_commit_changes_nothing_and_uses_up_no_version_or_client_sequence(
-    trial: EngineUnderTest,
+    log: LogUnderTest,
 ) -> None:
-    await trial.land(write(key(), 1))
-    before = await trial.details(key())
-    trial.hold()
-    failed = [trial.ask(write(key(), 2, value=b"lost")), trial.ask(write(key(2), 1))]
-    duplicate = trial.ask(write(key(2), 1))
-    trial.fail_next()
-    trial.release()
+    await log.append(write(key(), 1))
+    before = await log.details(key())
+    log.hold()
+    failed = [log.submit(write(key(), 2, value=b"lost")), log.submit(write(key(2), 1))]
+    duplicate = log.submit(write(key(2), 1))
+    log.fail_next()
+    log.release()
     assert await duplicate == SequenceInFlight(key(2), 1, 1), "both were accepted"
     for response in failed:
         expect(Unknown, await response)
-    assert await trial.details(key()) == before
-    assert await trial.versions(key()) == [1]
-    assert await trial.ask(Read(key(2))) == AggregateMissing(key(2))
-    assert await trial.land(write(key(), 2, at=1, value=b"kept")) == 2
-    await trial.restart()
-    batches = await trial.batches(key())
+    assert await log.details(key()) == before
+    assert await log.versions(key()) == [1]
+    assert await log.submit(Read(key(2))) == AggregateMissing(key(2))
+    assert await log.append(write(key(), 2, at=1, value=b"kept")) == 2
+    await log.restart()
+    batches = await log.batches(key())
     assert [batch.events[0].value for batch in batches] == [b"v", b"kept"]
     assert [batch.events[0].event_seq for batch in batches] == [1, 2]
-    assert await trial.ask(Read(key(2))) == AggregateMissing(key(2))
+    assert await log.submit(Read(key(2))) == AggregateMissing(key(2))
 
 
 @requirement(group_writes_max=1)
-async def writes_that_depend_on_a_failed_commit_fail_too(trial: EngineUnderTest) -> None:
-    await trial.land(write(key(), 1))
-    trial.hold()
-    failing = trial.submit_all(write(key(), seq, at=seq - 1) for seq in (2, 3, 4))
-    trial.fail_next()
-    trial.release()
+async def writes_that_depend_on_a_failed_commit_fail_too(log: LogUnderTest) -> None:
+    await log.append(write(key(), 1))
+    log.hold()
+    failing = log.submit_all(write(key(), seq, at=seq - 1) for seq in (2, 3, 4))
+    log.fail_next()
+    log.release()
     first, *others = await failing
     expect(Unknown, first)
     for response in others:
         # An engine that validates a group only after the previous one has completed finds a conflict.
         assert isinstance(response, Unknown | VersionConflict)
-    assert await trial.versions(key()) == [1]
-    assert await trial.land(write(key(), 2, at=1)) == 2
-    assert trial.engine.is_stopped is False
+    assert await log.versions(key()) == [1]
+    assert await log.append(write(key(), 2, at=1)) == 2
+    assert log.engine.is_stopped is False
 
 
 @requirement()
 async def the_log_accepts_a_retry_after_each_of_several_failed_commits(
-    trial: EngineUnderTest,
+    log: LogUnderTest,
 ) -> None:
     for seq in range(1, 6):
-        trial.fail_next()
-        expect(Unknown, await trial.ask(write(key(), seq, at=seq - 1)))
-        assert await trial.land(write(key(), seq, at=seq - 1)) == seq
-    assert await trial.versions(key()) == [1, 2, 3, 4, 5]
+        log.fail_next()
+        expect(Unknown, await log.submit(write(key(), seq, at=seq - 1)))
+        assert await log.append(write(key(), seq, at=seq - 1)) == seq
+    assert await log.versions(key()) == [1, 2, 3, 4, 5]
 
 
 @requirement()
-async def writes_are_acknowledged_in_the_order_of_their_submission(trial: EngineUnderTest) -> None:
+async def writes_are_acknowledged_in_the_order_of_their_submission(log: LogUnderTest) -> None:
     order: list[int] = []
 
-    def note(n: int) -> None:
+    def submit(n: int) -> None:
         def done(response: LogResponse) -> None:
             assert isinstance(response, Appended)
             order.append(n)
 
-        trial.engine.submit(write(key(n % 5), n), done)
+        log.engine.submit(write(key(n % 5), n), done)
 
     for n in range(1, 41):
-        note(n)
-    await trial.land(write(key(99), 1))
+        submit(n)
+    await log.append(write(key(99), 1))
     assert order == list(range(1, 41))
 
 
 @requirement(num_shards=2)
 async def the_log_refuses_to_reopen_with_different_sharding_settings(
-    trial: EngineUnderTest,
+    log: LogUnderTest,
 ) -> None:
-    await trial.land(write(key(), 1))
+    await log.append(write(key(), 1))
     others = (
-        replace(trial.limits, num_shards=3),
-        replace(trial.limits, routing_rule="org_id"),
+        replace(log.limits, num_shards=3),
+        replace(log.limits, routing_rule="org_id"),
     )
     for limits in others:
         try:
-            await trial.restart(limits)
+            await log.restart(limits)
         except IncompatibleStorageError:
             pass
         else:
             raise AssertionError(f"it opened with {limits.num_shards} by {limits.routing_rule}")
-    await trial.restart()
-    assert await trial.ask(write(key(), 1)) == SequenceTaken(key(), 1, 1)
+    await log.restart()
+    assert await log.submit(write(key(), 1)) == SequenceTaken(key(), 1, 1)
 
 
 @requirement()
-async def closing_the_log_completes_its_pending_requests(trial: EngineUnderTest) -> None:
-    pending = trial.submit_all([*(write(key(), seq) for seq in (1, 2, 3)), Read(key(2))])
-    await trial.engine.close()
-    await trial.engine.close()
+async def closing_the_log_completes_its_pending_requests(log: LogUnderTest) -> None:
+    pending = log.submit_all([*(write(key(), seq) for seq in (1, 2, 3)), Read(key(2))])
+    await log.engine.close()
+    await log.engine.close()
     assert await pending == [
         Appended((1,)),
         Appended((2,)),
         Appended((3,)),
         AggregateMissing(key(2)),
     ]
-    await trial.start()
-    expected = [1, 2, 3] if await trial.ask(Read(key())) != AggregateMissing(key()) else []
+    await log.start()
+    expected = [1, 2, 3] if await log.submit(Read(key())) != AggregateMissing(key()) else []
     assert expected == [1, 2, 3]

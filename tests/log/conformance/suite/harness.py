@@ -47,7 +47,7 @@ Opener = Callable[[Limits], Awaitable[Engine]]
 _Response = TypeVar("_Response", bound=LogResponse)
 
 
-class EngineUnderTest:
+class LogUnderTest:
     """One engine with data of its own. ``engine`` changes when it is restarted."""
 
     def __init__(self, opener: Opener, limits: Limits) -> None:
@@ -91,7 +91,7 @@ class EngineUnderTest:
 
     # --- words
 
-    def ask(self, request: Request) -> asyncio.Future[LogResponse]:
+    def submit(self, request: Request) -> asyncio.Future[LogResponse]:
         """Submit now, await later."""
         return submit_request(self.engine, request)
 
@@ -99,30 +99,33 @@ class EngineUnderTest:
         """Submit all now, in order."""
         return submit_all(self.engine, requests)
 
-    async def land(self, write: Write) -> int:
+    async def append(self, write: Write) -> int:
         """Write what must land; returns the version of its first part."""
-        return expect(Appended, await self.ask(write)).versions[0]
+        return expect(Appended, await self.submit(write)).versions[0]
 
     async def trim(self, key: AggregateKey, keep_from: int, client: ClientId = A) -> None:
         """Trim what must be trimmed."""
-        expect(Trimmed, await self.ask(Trim(key, keep_from, client)))
+        expect(Trimmed, await self.submit(Trim(key, keep_from, client)))
 
     async def delete(
-        self, key: AggregateKey, *, recreate: bool = False, go_on: bool = False
+        self, key: AggregateKey, *, recreate: bool = False, continue_versions: bool = False
     ) -> None:
         """Delete what must be deleted."""
-        expect(Deleted, await self.ask(delete(key, recreate=recreate, go_on=go_on)))
+        expect(
+            Deleted,
+            await self.submit(delete(key, recreate=recreate, continue_versions=continue_versions)),
+        )
 
     async def details(self, key: AggregateKey) -> Details:
         """Details that must be there."""
-        return expect(Details, await self.ask(GetDetails(key)))
+        return expect(Details, await self.submit(GetDetails(key)))
 
     async def pages(self, key: AggregateKey, filters: ReadFilters) -> list[Page]:
         """Read page after page to the end, as a caller does."""
-        pages = [expect(Page, await self.ask(Read(key, filters)))]
+        pages = [expect(Page, await self.submit(Read(key, filters)))]
         while (following := pages[-1].next_version) is not None:
             read = Read(key, filters._replace(from_version=following))
-            pages.append(expect(Page, await self.ask(read)))
+            pages.append(expect(Page, await self.submit(read)))
         return pages
 
     async def batches(
@@ -132,16 +135,18 @@ class EngineUnderTest:
         chosen = ReadFilters(from_version)._replace(**filters)
         return [batch for page in await self.pages(key, chosen) for batch in page.batches]
 
-    async def until(self, is_so: Callable[[], Awaitable[bool]]) -> None:
+    async def until(self, condition: Callable[[], Awaitable[bool]]) -> None:
         """Ask again until it is so, letting the engine work in between."""
-        while not await is_so():  # a reader who polls is what is shown
+        while not await condition():  # a reader who polls is what is shown
             await asyncio.sleep(0.001)
 
     async def versions(self, key: AggregateKey, from_version: int = 1) -> list[int]:
         """The versions that can be read."""
         return [batch.version for batch in await self.batches(key, from_version)]
 
-    async def written(self, key: AggregateKey, from_version: int = 1) -> list[tuple[ClientId, int]]:
+    async def client_sequences(
+        self, key: AggregateKey, from_version: int = 1
+    ) -> list[tuple[ClientId, int]]:
         """Who wrote which sequence, event by event."""
         batches = await self.batches(key, from_version)
         return [(b.client_id, event.client_seq) for b in batches for event in b.events]
@@ -150,7 +155,7 @@ class EngineUnderTest:
         """The whole feed after a position."""
         entries: list[FeedEntry] = []
         while True:
-            page = expect(FeedPage, await self.ask(FeedRead(after, limit)))
+            page = expect(FeedPage, await self.submit(FeedRead(after, limit)))
             entries.extend(page.entries)
             if page.is_at_end:
                 return entries
@@ -205,10 +210,13 @@ def write(
 
 
 def delete(
-    *keys: AggregateKey, at: int | None = ANY, recreate: bool = False, go_on: bool = False
+    *keys: AggregateKey,
+    at: int | None = ANY,
+    recreate: bool = False,
+    continue_versions: bool = False,
 ) -> Delete:
     """A delete of these aggregates, all with the same options."""
-    return Delete(A, tuple(DeletePart(each, at, recreate, go_on) for each in keys))
+    return Delete(A, tuple(DeletePart(each, at, recreate, continue_versions) for each in keys))
 
 
 def expect(kind: type[_Response], response: LogResponse) -> _Response:

@@ -18,7 +18,7 @@ from landed.log.model import (
     ReadFilters,
     Trim,
 )
-from tests.log.conformance.suite.harness import A, B, EngineUnderTest, delete, expect, key, write
+from tests.log.conformance.suite.harness import A, B, LogUnderTest, delete, expect, key, write
 from tests.log.conformance.suite.registry import requirement
 
 
@@ -28,22 +28,22 @@ def _range(low: int, high: int | None = None) -> Read:
 
 @requirement()
 async def reads_deletes_and_trims_report_a_nonexistent_aggregate_as_missing(
-    trial: EngineUnderTest,
+    log: LogUnderTest,
 ) -> None:
     missing = AggregateMissing(key())
-    assert await trial.ask(Read(key())) == missing
-    assert await trial.ask(GetDetails(key())) == missing
-    assert await trial.ask(delete(key())) == missing
-    assert await trial.ask(Trim(key(), 1, A)) == missing
-    await trial.land(write(key(), 1))
-    assert await trial.ask(Read(key(org=2))) == AggregateMissing(key(org=2))
+    assert await log.submit(Read(key())) == missing
+    assert await log.submit(GetDetails(key())) == missing
+    assert await log.submit(delete(key())) == missing
+    assert await log.submit(Trim(key(), 1, A)) == missing
+    await log.append(write(key(), 1))
+    assert await log.submit(Read(key(org=2))) == AggregateMissing(key(org=2))
 
 
 @requirement()
 async def a_read_of_a_version_range_returns_only_the_versions_that_exist(
-    trial: EngineUnderTest,
+    log: LogUnderTest,
 ) -> None:
-    await trial.submit_all(write(key(), seq) for seq in range(1, 11))
+    await log.submit_all(write(key(), seq) for seq in range(1, 11))
     expected = {
         (3, 6): [3, 4, 5, 6],
         (8, 99): [8, 9, 10],
@@ -53,17 +53,17 @@ async def a_read_of_a_version_range_returns_only_the_versions_that_exist(
         (1, 0): [],
     }
     for (low, high), versions in expected.items():
-        page = expect(Page, await trial.ask(_range(low, high)))
+        page = expect(Page, await log.submit(_range(low, high)))
         assert [batch.version for batch in page.batches] == versions
         assert page.next_version is None
 
 
 @requirement(max_response_size=MIB)
 async def a_paginated_read_respects_the_page_size_and_returns_every_version(
-    trial: EngineUnderTest,
+    log: LogUnderTest,
 ) -> None:
-    await trial.submit_all(write(key(), seq, value=bytes(65_536)) for seq in range(1, 41))
-    pages = await trial.pages(key(), ReadFilters())
+    await log.submit_all(write(key(), seq, value=bytes(65_536)) for seq in range(1, 41))
+    pages = await log.pages(key(), ReadFilters())
     assert len(pages) > 1
     for page in pages:
         assert sum(len(event.value) for b in page.batches for event in b.events) <= MIB
@@ -74,130 +74,130 @@ async def a_paginated_read_respects_the_page_size_and_returns_every_version(
 
 @requirement(max_response_size=1000)
 async def a_write_larger_than_the_page_size_is_read_on_a_page_of_its_own(
-    trial: EngineUnderTest,
+    log: LogUnderTest,
 ) -> None:
     for seq, size in enumerate((10, 5_000, 10), 1):
-        await trial.land(write(key(), seq, value=bytes(size)))
-    page = expect(Page, await trial.ask(_range(2)))
+        await log.append(write(key(), seq, value=bytes(size)))
+    page = expect(Page, await log.submit(_range(2)))
     assert [batch.version for batch in page.batches] == [2]
     assert page.next_version == 3
-    first = expect(Page, await trial.ask(_range(1)))
+    first = expect(Page, await log.submit(_range(1)))
     assert [batch.version for batch in first.batches] == [1]
-    assert await trial.versions(key()) == [1, 2, 3]
+    assert await log.versions(key()) == [1, 2, 3]
 
 
 @requirement(max_response_size=1000)
-async def the_last_page_has_no_cursor(trial: EngineUnderTest) -> None:
+async def the_last_page_has_no_cursor(log: LogUnderTest) -> None:
     for seq in (1, 2):
-        await trial.land(write(key(), seq, value=bytes(5_000)))
-    last = expect(Page, await trial.ask(_range(2)))
+        await log.append(write(key(), seq, value=bytes(5_000)))
+    last = expect(Page, await log.submit(_range(2)))
     assert last.next_version is None
-    bounded = expect(Page, await trial.ask(_range(1, 1)))
+    bounded = expect(Page, await log.submit(_range(1, 1)))
     assert [batch.version for batch in bounded.batches] == [1]
     assert bounded.next_version is None
 
 
 @requirement(max_response_size=1000)
 async def paging_while_a_writer_appends_gives_a_prefix_without_a_gap(
-    trial: EngineUnderTest,
+    log: LogUnderTest,
 ) -> None:
-    await trial.submit_all(write(key(), seq, value=bytes(300)) for seq in range(1, 21))
+    await log.submit_all(write(key(), seq, value=bytes(300)) for seq in range(1, 21))
     seen: list[int] = []
     seq = 20
     version: int | None = 1
     while version is not None:
-        page = expect(Page, await trial.ask(_range(version)))
+        page = expect(Page, await log.submit(_range(version)))
         seen += [batch.version for batch in page.batches]
         version = page.next_version
         if seq < 26:
             seq += 1
-            await trial.land(write(key(), seq, value=bytes(300)))
+            await log.append(write(key(), seq, value=bytes(300)))
     assert seen == list(range(1, len(seen) + 1))
     assert len(seen) >= 20
 
 
 @requirement()
-async def uncommitted_changes_are_invisible_to_reads_and_the_feed(trial: EngineUnderTest) -> None:
-    await trial.land(write(key(), 1))
-    position = trial.engine.position
-    before = await trial.details(key())
-    trial.hold()
+async def uncommitted_changes_are_invisible_to_reads_and_the_feed(log: LogUnderTest) -> None:
+    await log.append(write(key(), 1))
+    position = log.engine.position
+    before = await log.details(key())
+    log.hold()
     pending = [
-        trial.ask(write(key(), 2)),
-        trial.ask(write(key(2), 1)),
-        trial.ask(Trim(key(), 2, A)),
+        log.submit(write(key(), 2)),
+        log.submit(write(key(2), 1)),
+        log.submit(Trim(key(), 2, A)),
     ]
-    assert await trial.versions(key()) == [1]
-    assert await trial.details(key()) == before
-    assert await trial.ask(Read(key(2))) == AggregateMissing(key(2))
-    assert await trial.ask(GetDetails(key(2))) == AggregateMissing(key(2))
-    assert trial.engine.position == position
-    assert await trial.entries(position) == []
-    trial.release()
+    assert await log.versions(key()) == [1]
+    assert await log.details(key()) == before
+    assert await log.submit(Read(key(2))) == AggregateMissing(key(2))
+    assert await log.submit(GetDetails(key(2))) == AggregateMissing(key(2))
+    assert log.engine.position == position
+    assert await log.entries(position) == []
+    log.release()
     for response in pending:
         await response
-    assert await trial.versions(key(), 2) == [2]
-    assert await trial.versions(key(2)) == [1]
+    assert await log.versions(key(), 2) == [2]
+    assert await log.versions(key(2)) == [1]
 
 
 @requirement()
-async def a_read_from_version_zero_is_rejected(trial: EngineUnderTest) -> None:
-    await trial.land(write(key(), 1))
-    assert await trial.ask(_range(0)) == BelowFirstVersion(0, 1)
+async def a_read_from_version_zero_is_rejected(log: LogUnderTest) -> None:
+    await log.append(write(key(), 1))
+    assert await log.submit(_range(0)) == BelowFirstVersion(0, 1)
 
 
 @requirement()
-async def an_aggregates_details_report_its_versions_and_last_writer(trial: EngineUnderTest) -> None:
+async def an_aggregates_details_report_its_versions_and_last_writer(log: LogUnderTest) -> None:
     user = UserId(UUID(int=8))
-    await trial.land(write(key(), 1, 2))
-    await trial.land(write(key(), 7, client=B, user=user))
-    details = await trial.details(key())
+    await log.append(write(key(), 1, 2))
+    await log.append(write(key(), 7, client=B, user=user))
+    details = await log.details(key())
     assert details._replace(last_server_ms=0) == Details(1, 2, 3, False, False, False, 0, B, user)
-    (_, newest) = await trial.batches(key())
+    (_, newest) = await log.batches(key())
     assert details.last_server_ms == newest.server_ms
 
 
 @requirement()
 async def a_deleted_aggregates_details_report_who_deleted_it_and_with_which_options(
-    trial: EngineUnderTest,
+    log: LogUnderTest,
 ) -> None:
     user = UserId(UUID(int=8))
-    await trial.land(write(key(), 1, 2))
+    await log.append(write(key(), 1, 2))
     for n, flags in enumerate(((False, False), (False, True), (True, False), (True, True)), 2):
-        await trial.land(write(key(n), 1, 2))
-        await trial.ask(Delete(B, (DeletePart(key(n), None, *flags),), user))
-        details = await trial.details(key(n))
+        await log.append(write(key(n), 1, 2))
+        await log.submit(Delete(B, (DeletePart(key(n), None, *flags),), user))
+        details = await log.details(key(n))
         assert details._replace(last_server_ms=0) == Details(0, 1, 2, True, *flags, 0, B, user)
 
 
 @requirement()
-async def an_aggregates_details_report_a_trim_as_its_last_change(trial: EngineUnderTest) -> None:
-    await trial.land(write(key(), 1))
-    await trial.land(write(key(), 2))
+async def an_aggregates_details_report_a_trim_as_its_last_change(log: LogUnderTest) -> None:
+    await log.append(write(key(), 1))
+    await log.append(write(key(), 2))
     user = UserId(UUID(int=9))
-    await trial.ask(Trim(key(), 2, B, user))
+    await log.submit(Trim(key(), 2, B, user))
     for _ in range(2):
-        details = await trial.details(key())
+        details = await log.details(key())
         assert (details.last_client_id, details.last_user_id) == (B, user)
-        await trial.restart()
-    await trial.trim(key(), 1)
-    assert (await trial.details(key())).last_client_id == B, "a trim without effect is no record"
+        await log.restart()
+    await log.trim(key(), 1)
+    assert (await log.details(key())).last_client_id == B, "a trim without effect is no record"
 
 
 @requirement()
 async def server_timestamps_of_writes_never_decrease_across_restarts(
-    trial: EngineUnderTest,
+    log: LogUnderTest,
 ) -> None:
     for seq in range(1, 6):
-        await trial.land(write(key(), seq))
-        await trial.restart()
-    stamps = [batch.server_ms for batch in await trial.batches(key())]
+        await log.append(write(key(), seq))
+        await log.restart()
+    stamps = [batch.server_ms for batch in await log.batches(key())]
     assert stamps == sorted(stamps)
 
 
 @requirement()
-async def versions_keep_their_numbers_after_a_trim(trial: EngineUnderTest) -> None:
-    await trial.submit_all(write(key(), seq) for seq in range(1, 7))
-    await trial.trim(key(), 4)
-    assert await trial.versions(key(), 4) == [4, 5, 6]
-    assert await trial.ask(_range(3)) == BelowFirstVersion(3, 4)
+async def versions_keep_their_numbers_after_a_trim(log: LogUnderTest) -> None:
+    await log.submit_all(write(key(), seq) for seq in range(1, 7))
+    await log.trim(key(), 4)
+    assert await log.versions(key(), 4) == [4, 5, 6]
+    assert await log.submit(_range(3)) == BelowFirstVersion(3, 4)

@@ -8,11 +8,11 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
 if TYPE_CHECKING:
-    from tests.log.conformance.suite.harness import EngineUnderTest
+    from tests.log.conformance.suite.harness import LogUnderTest
 
-RequirementCheck = Callable[["EngineUnderTest"], Awaitable[None]]
+RequirementCheck = Callable[["LogUnderTest"], Awaitable[None]]
 
-_CHAPTERS: Final = (
+_SECTIONS: Final = (
     "appends",
     "preconditions",
     "client_sequences",
@@ -44,7 +44,7 @@ class Requirement:
         return self.name.replace("_", " ")
 
     @property
-    def chapter(self) -> str:
+    def section(self) -> str:
         return self.check.__module__.rpartition(".")[2]
 
 
@@ -65,6 +65,6 @@ def requirement(**settings: int) -> Callable[[RequirementCheck], RequirementChec
 
 def all_requirements() -> tuple[Requirement, ...]:
     """Every requirement, in the order of the chapters."""
-    for chapter in _CHAPTERS:
-        importlib.import_module(f"tests.log.conformance.suite.{chapter}")
+    for section in _SECTIONS:
+        importlib.import_module(f"tests.log.conformance.suite.{section}")
     return tuple(_requirements.values())

@@ -14,13 +14,13 @@ from landed._internal.clock import SystemClock
 from landed._internal.errors import ConfigurationError
 from landed.log.limits import Limits, with_settings
 from landed.log.storage.interface import Engine
-from tests.log.conformance.suite.harness import EngineUnderTest, Opener
+from tests.log.conformance.suite.harness import LogUnderTest, Opener
 from tests.log.conformance.suite.registry import Requirement
 
 if TYPE_CHECKING:
     from landed.log.postgres.dsn import Dsn
 
-TIME_S: Final = 30.0
+TIMEOUT_S: Final = 30.0
 """For one requirement; most take milliseconds."""
 
 MakeLog = Callable[[], AbstractContextManager[Opener]]
@@ -41,24 +41,26 @@ def run_all(requirements: Sequence[Requirement], engines: dict[str, MakeLog]) ->
     for requirement in requirements:
         for engine, make_log in engines.items():
             with make_log() as opener:
-                yield Result(requirement, engine, asyncio.run(_held(requirement, opener)))
+                yield Result(
+                    requirement, engine, asyncio.run(_check_requirement(requirement, opener))
+                )
 
 
-async def _held(requirement: Requirement, opener: Opener) -> str:
+async def _check_requirement(requirement: Requirement, opener: Opener) -> str:
     limits = with_settings(Limits(), [f"{name}={n}" for name, n in requirement.settings.items()])
-    trial = EngineUnderTest(opener, limits)
+    log = LogUnderTest(opener, limits)
     try:
-        await trial.start()
+        await log.start()
         try:
-            async with asyncio.timeout(TIME_S):
-                await requirement.check(trial)
+            async with asyncio.timeout(TIMEOUT_S):
+                await requirement.check(log)
         finally:
-            trial.release()
-            await trial.close()
+            log.release()
+            await log.close()
     except Exception as error:  # noqa: BLE001  # whatever it is, this one is not held
         frame = traceback.extract_tb(error.__traceback__)[-1]
-        what = f"{error!r}" if str(error) else f"{type(error).__name__}: {frame.line}"
-        return f"{Path(frame.filename).name}:{frame.lineno}: {what}"
+        description = f"{error!r}" if str(error) else f"{type(error).__name__}: {frame.line}"
+        return f"{Path(frame.filename).name}:{frame.lineno}: {description}"
     return ""
 
 
@@ -70,7 +72,7 @@ def in_memory() -> Iterator[Opener]:
 
     store: MemoryStore | None = None
 
-    async def open_again(limits: Limits) -> Engine:
+    async def open_log(limits: Limits) -> Engine:
         nonlocal store
         store = store or MemoryStore(limits)
         store.check_settings(limits)
@@ -78,7 +80,7 @@ def in_memory() -> Iterator[Opener]:
         await writer.open()
         return writer
 
-    yield open_again
+    yield open_log
 
 
 @contextmanager
@@ -88,10 +90,10 @@ def on_sqlite() -> Iterator[Opener]:
 
     with TemporaryDirectory(prefix="landed-conform-") as folder:
 
-        async def open_again(limits: Limits) -> Engine:
+        async def open_log(limits: Limits) -> Engine:
             return await open_sqlite(Path(folder) / "log.db", limits=limits, clock=SystemClock())
 
-        yield open_again
+        yield open_log
 
 
 def on_postgres(dsn: Dsn) -> MakeLog:
@@ -102,7 +104,7 @@ def on_postgres(dsn: Dsn) -> MakeLog:
         from landed.log.postgres.settings import open_connection
         from landed.log.storage.postgres import open_postgres
 
-        async def open_again(limits: Limits) -> Engine:
+        async def open_log(limits: Limits) -> Engine:
             return await open_postgres(dsn, limits=limits, clock=SystemClock())
 
         with open_connection(dsn) as connection:
@@ -111,7 +113,7 @@ def on_postgres(dsn: Dsn) -> MakeLog:
                     f"{dsn.label} has a schema 'landed' already: name an empty database"
                 )
             try:
-                yield open_again
+                yield open_log
             finally:
                 with suppress(Exception):  # the earlier failure is more informative
                     connection.execute("DROP SCHEMA landed CASCADE")

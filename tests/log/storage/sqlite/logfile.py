@@ -103,8 +103,10 @@ class LogFile:
     def trim(self, key: AggregateKey, keep_from: int) -> None:
         self.commit(Trim(key, keep_from, A))
 
-    def delete(self, key: AggregateKey, *, recreate: bool = True, go_on: bool = False) -> None:
-        self.commit(Delete(A, (DeletePart(key, ANY, recreate, go_on),)))
+    def delete(
+        self, key: AggregateKey, *, recreate: bool = True, continue_versions: bool = False
+    ) -> None:
+        self.commit(Delete(A, (DeletePart(key, ANY, recreate, continue_versions),)))
 
     # --- queries
 

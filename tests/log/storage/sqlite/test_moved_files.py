@@ -18,7 +18,9 @@ from landed.log.storage.sqlite import SqliteStore, open_sqlite
 from landed.log.storage.sqlite.engine import SqliteEngine
 from tests.log.storage.sqlite.logfile import A, event, key, opened
 
-_LOOK = "import sqlite3, sys; sqlite3.connect(sys.argv[1]).execute('SELECT * FROM log').fetchall()"
+_READ_SCRIPT = (
+    "import sqlite3, sys; sqlite3.connect(sys.argv[1]).execute('SELECT * FROM log').fetchall()"
+)
 
 
 def _write(seq: int) -> Write:
@@ -29,7 +31,7 @@ async def _log(path: Path) -> SqliteEngine:
     return await open_sqlite(path, limits=Limits(), clock=SystemClock())
 
 
-def _forget_locks(path: Path) -> None:
+def _copy_open_file(path: Path) -> None:
     """What a service does that copies its own file."""
     shutil.copy(path, path.with_name("copy.db"))
 
@@ -42,8 +44,8 @@ async def test_no_write_is_lost_when_the_open_log_file_is_copied_and_read_by_ano
     path = tmp_path / "log.db"
     log = await _log(path)
     assert await submit_request(log, _write(1)) == Appended((1,))
-    _forget_locks(path)
-    await asyncio.to_thread(subprocess.run, [sys.executable, "-c", _LOOK, path], check=True)
+    _copy_open_file(path)
+    await asyncio.to_thread(subprocess.run, [sys.executable, "-c", _READ_SCRIPT, path], check=True)
     assert await submit_request(log, _write(2)) == Appended((2,))
     for name in ("log.db", "log.db-wal"):  # as a kill leaves it
         shutil.copy(tmp_path / name, tmp_path / name.replace("log", "killed"))
@@ -54,7 +56,7 @@ async def test_no_write_is_lost_when_the_open_log_file_is_copied_and_read_by_ano
 
 @pytest.mark.real_loop
 @pytest.mark.parametrize(
-    "take_away",
+    "remove_file",
     [
         lambda path: path.with_name("log.db-wal").unlink(),
         lambda path: path.rename(path.with_name("moved.db")),
@@ -63,12 +65,12 @@ async def test_no_write_is_lost_when_the_open_log_file_is_copied_and_read_by_ano
     ids=["remove the write-ahead log", "move the log", "remove the index"],
 )
 async def test_a_write_after_the_open_logs_files_are_removed_gets_an_unknown_outcome_and_stops_the_log(
-    tmp_path: Path, take_away: Callable[[Path], object]
+    tmp_path: Path, remove_file: Callable[[Path], object]
 ) -> None:
     path = tmp_path / "log.db"
     log = await _log(path)
     assert await submit_request(log, _write(1)) == Appended((1,))
-    take_away(path)
+    remove_file(path)
     result = await submit_request(log, _write(2))
     assert isinstance(result, Unknown)
     assert "removed, renamed or replaced while it was open" in str(result)

@@ -44,11 +44,11 @@ def test_the_cost_of_a_lookup_and_a_read_does_not_grow_with_the_log(path: Path) 
 
     with opened(path) as log:
         log.fill(key(1), key(2), seqs=range(1, 11), clients=(A, B))
-        young = steps(log)
+        baseline = steps(log)
         clients = tuple(ClientId(UUID(int=100 + number)) for number in range(300))
         log.fill(key(1), seqs=range(11, 2_000), clients=clients)
         log.fill(*map(key, range(3, 400)), seqs=[1])
-        assert 0 < steps(log) < 1.1 * young
+        assert 0 < steps(log) < 1.1 * baseline
 
 
 # --- pages

@@ -20,7 +20,7 @@ POLICY: Final = (
     *("--attempt-timeout", "0.7", "--deadline", "2.5"),
     *("--window", str(WINDOW_S), "--margin", "10"),
 )
-PATIENCE_S: Final = 3.5
+CALL_TIMEOUT_S: Final = 3.5
 """How long a caller waits for a response: a little longer than a replica's own timeout."""
 RESPONSE_WITHIN_S: Final = 90.0
 CALLERS: Final = 6
@@ -36,10 +36,10 @@ class Deployment:
         self.replicas: list[Process] = []
         self.log = self.projection = ""
         """The URLs that replicas find the log and the folded states by."""
-        self.lead_to(hosts)
-        self._names = 0
+        self.set_hosts(hosts)
+        self._replica_count = 0
 
-    def lead_to(self, hosts: str) -> None:
+    def set_hosts(self, hosts: str) -> None:
         """Replicas that are started from now on know these hosts of PostgreSQL."""
         database = f"postgresql://postgres@{hosts}/postgres?connect_timeout=2"
         self.projection = database if self._is_shared else "memory"
@@ -51,12 +51,12 @@ class Deployment:
 
     async def replica(self) -> Process:
         """Start one more replica."""
-        self._names += 1
+        self._replica_count += 1
         return await asyncio.to_thread(
             Process,
             *("accounts", "--listen", "127.0.0.1:0", "--log", self.log, *POLICY),
             *("--projection", self.projection, "--client-id", CLIENT_ID),
-            *("--replica", f"replica-{self._names}"),
+            *("--replica", f"replica-{self._replica_count}"),
             ready="accounts: listening on http://127.0.0.1:",
         )
 
@@ -74,7 +74,7 @@ class Load:
         self._recorder = recorder
         self._rng = rng
         self._is_over = False
-        self.looks = 0.2
+        self.read_probability = 0.2
         """How often a caller reads a balance between two requests."""
 
     async def until_acknowledged(self, count: int) -> None:
@@ -85,7 +85,7 @@ class Load:
                 await asyncio.sleep(0.01)
 
     @asynccontextmanager
-    async def on(self) -> AsyncIterator[None]:
+    async def running(self) -> AsyncIterator[None]:
         """Callers send requests during the block. Afterwards, each of them has its response."""
         async with asyncio.TaskGroup() as group:
             for _ in range(CALLERS):
@@ -95,42 +95,46 @@ class Load:
             finally:
                 self._is_over = True
 
-    async def settle(self) -> None:
+    async def retry_all(self) -> None:
         """After the faults have ended, every request is sent once more."""
         requests = iter(list(self._recorder.history.requests))
         await asyncio.gather(*[self._repeat_request(requests) for _ in range(CALLERS)])
         for replica in self._deployment.replicas:
             for account in self._recorder.accounts:
-                look = await self._recorder.look(replica, account, timeout_s=RESPONSE_WITHIN_S)
-                assert look is not None
+                read = await self._recorder.read_balance(
+                    replica, account, timeout_s=RESPONSE_WITHIN_S
+                )
+                assert read is not None
 
     async def _repeat_request(self, requests: Iterable[CallerRequest]) -> None:
         for request in requests:
-            on = self._rng.choice(self._deployment.replicas)
-            await self._recorder.call(on, request, timeout_s=RESPONSE_WITHIN_S, is_last=True)
+            replica = self._rng.choice(self._deployment.replicas)
+            await self._recorder.call(replica, request, timeout_s=RESPONSE_WITHIN_S, is_last=True)
 
     async def _call(self) -> None:
         rng, recorder = self._rng, self._recorder
         while not self._is_over:
-            request = recorder.request(UUID(int=rng.getrandbits(127) | 1), self._any_order())
+            request = recorder.request(UUID(int=rng.getrandbits(127) | 1), self._random_order())
             async with asyncio.timeout(RESPONSE_WITHIN_S):
                 await self._until_final_response(request)
-            if rng.random() < self.looks:
-                on = rng.choice(self._deployment.replicas)
-                await recorder.look(on, rng.choice(recorder.accounts), timeout_s=PATIENCE_S)
+            if rng.random() < self.read_probability:
+                replica = rng.choice(self._deployment.replicas)
+                await recorder.read_balance(
+                    replica, rng.choice(recorder.accounts), timeout_s=CALL_TIMEOUT_S
+                )
 
     async def _until_final_response(self, request: CallerRequest) -> None:
         """Sometimes a caller loses the response, or retries although it received it."""
         while True:
-            on = self._rng.choice(self._deployment.replicas)
-            patience = self._rng.choice((0.02, PATIENCE_S, PATIENCE_S, PATIENCE_S))
-            call = await self._recorder.call(on, request, timeout_s=patience)
+            replica = self._rng.choice(self._deployment.replicas)
+            timeout_s = self._rng.choice((0.02, CALL_TIMEOUT_S, CALL_TIMEOUT_S, CALL_TIMEOUT_S))
+            call = await self._recorder.call(replica, request, timeout_s=timeout_s)
             has_response = call.outcome is not None and not call.outcome.is_retryable
             if has_response and self._rng.random() < 0.8:
                 return
             await asyncio.sleep(0.01)
 
-    def _any_order(self) -> BankOrder:
+    def _random_order(self) -> BankOrder:
         source, target = self._rng.sample(self._recorder.accounts, 2)
         cents = self._rng.randint(1, 100)
         kind = self._rng.random()

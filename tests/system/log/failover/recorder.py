@@ -35,7 +35,7 @@ from tests.simulation.fleet.checks import INVARIANTS
 from tests.simulation.fleet.history import CallerRequest, History, PlainRead, RecordedCall, Truth
 from tests.system.log.accounts_process import CLIENT_ID, Process
 
-ReportLine = CommandOutcome[AccountResponse, int]
+BankOutcome = CommandOutcome[AccountResponse, int]
 SHOWN_MAX: Final = 10
 """Of the sentences about what is wrong; the first is the cause."""
 
@@ -59,14 +59,14 @@ class Recorder:
         return request
 
     async def call(
-        self, on: Process, request: CallerRequest, *, timeout_s: float, is_last: bool = False
+        self, replica: Process, request: CallerRequest, *, timeout_s: float, is_last: bool = False
     ) -> RecordedCall:
         """Ask one replica for a request, and note what came of it."""
         path, body = _http_of(request.order)
-        call = self.history.begin(request, on.url, is_last=is_last)
+        call = self.history.begin(request, replica.url, is_last=is_last)
         try:
             response = await self._http.post(
-                f"{on.url}{path}",
+                f"{replica.url}{path}",
                 json=body,
                 headers={"Idempotency-Key": str(request.event_id)},
                 timeout=timeout_s,
@@ -79,12 +79,14 @@ class Recorder:
             self.acknowledged.add(request.number)
         return call
 
-    async def look(self, on: Process, account: UUID, *, timeout_s: float) -> PlainRead | None:
+    async def read_balance(
+        self, replica: Process, account: UUID, *, timeout_s: float
+    ) -> PlainRead | None:
         """Read a balance through one replica. Return None if the read failed."""
         began_at = self.history.now()
         try:
             response = await self._http.get(
-                f"{on.url}/api/accounts/{account}/balance", timeout=timeout_s
+                f"{replica.url}/api/accounts/{account}/balance", timeout=timeout_s
             )
         except httpx.HTTPError:
             return None
@@ -92,16 +94,16 @@ class Recorder:
             assert response.json()["retryable"] is True, response.text
             return None
         reported = msgspec.json.decode(response.content, type=AccountResponse)
-        look = PlainRead(
+        read = PlainRead(
             account_key(account),
-            on.url,
+            replica.url,
             began_at,
             self.history.now(),
             reported.balance_cents,
             reported.aggregate_version,
         )
-        self.history.looks.append(look)
-        return look
+        self.history.looks.append(read)
+        return read
 
     async def read_log(self, url: str) -> None:
         """Note what the log holds in the end: each account's history, and the feed."""
@@ -129,10 +131,12 @@ class Recorder:
             if isinstance(call.outcome, Fault) and call.number not in excused
         ]
         assert not faults, faults[0]
-        wrong = [sentence for invariant in INVARIANTS for sentence in invariant(self.history)]
-        assert not wrong, "\n".join(wrong[:SHOWN_MAX])
+        violations = [
+            violation for invariant in INVARIANTS for violation in invariant(self.history)
+        ]
+        assert not violations, "\n".join(violations[:SHOWN_MAX])
 
-    def landed_ids(self) -> dict[AggregateKey, list[tuple[int, UUID | None]]]:
+    def committed_ids(self) -> dict[AggregateKey, list[tuple[int, UUID | None]]]:
         """Return the version and event id of everything that the log returns, to compare with its rows."""
         reported: dict[AggregateKey, list[tuple[int, UUID | None]]] = defaultdict(list)
         for key, batches in self.history.truth.batches.items():
@@ -141,7 +145,7 @@ class Recorder:
             ]
         return reported
 
-    def counts(self) -> str:
+    def summarize(self) -> str:
         """What happened, in numbers."""
         calls = self.history.calls
         unknown = sum(
@@ -171,30 +175,30 @@ def _http_of(order: BankOrder) -> tuple[str, dict[str, object]]:
     return f"/api/accounts/{order.account}/{verb}", {"amountCents": order.amount_cents}
 
 
-class _Both(msgspec.Struct):
+class _TransferResponse(msgspec.Struct):
     """The response to a transfer."""
 
     from_: AccountResponse = msgspec.field(name="from")
     to: AccountResponse
 
 
-def _outcome_of(order: BankOrder, response: httpx.Response) -> ReportLine:
+def _outcome_of(order: BankOrder, response: httpx.Response) -> BankOutcome:
     """Convert an HTTP response back to the loop's outcome."""
     if response.status_code == 200:
         if isinstance(order, Transfer):
-            both = msgspec.json.decode(response.content, type=_Both)
+            both = msgspec.json.decode(response.content, type=_TransferResponse)
             results: tuple[AccountResponse, ...] = (both.from_, both.to)
         else:
             results = (msgspec.json.decode(response.content, type=AccountResponse),)
-        how = ResponseSource(response.headers["Idempotency-Result"])
-        return Done(results, tuple([one.aggregate_version for one in results]), how)
+        source = ResponseSource(response.headers["Idempotency-Result"])
+        return Done(results, tuple([one.aggregate_version for one in results]), source)
     problem = response.json()
     outcome = _problem_of(problem["code"], Applied(problem["outcome"]), problem["detail"])
     assert outcome.is_retryable is problem["retryable"], response.text
     return outcome
 
 
-def _problem_of(code: str, applied: Applied, detail: str) -> ReportLine:
+def _problem_of(code: str, applied: Applied, detail: str) -> BankOutcome:
     match code:
         case "CONFLICT":
             return Conflicted()

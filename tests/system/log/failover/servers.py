@@ -56,7 +56,7 @@ def free_port() -> int:
             return port
 
 
-class Ground:
+class ServerDirectory:
     """A folder for servers, the binaries, and the user that may run them."""
 
     def __init__(self, home: Path) -> None:
@@ -82,10 +82,10 @@ class Ground:
 class Server:
     """What runs in one slot."""
 
-    def __init__(self, ground: Ground, name: str) -> None:
+    def __init__(self, directory: ServerDirectory, name: str) -> None:
         self.name = name
-        self._ground = ground
-        self._data = ground.home / name
+        self._directory = directory
+        self._data = directory.home / name
         self._watcher: subprocess.Popen[bytes] | None = None
         self.port = free_port()
 
@@ -93,16 +93,16 @@ class Server:
     def conninfo(self) -> str:
         return f"host=127.0.0.1 port={self.port} user=postgres dbname=postgres connect_timeout=5"
 
-    def make(self) -> None:
+    def initdb(self) -> None:
         """Lay down an empty database."""
-        self._ground.run(
+        self._directory.run(
             *("initdb", "-D", str(self._data), "-U", "postgres", "-A", "trust", "-E", "UTF8", "-N")
         )
 
     def copy(self, primary: Server, *, is_standby: bool = True) -> None:
         """Replace this server's data with a copy of a running primary."""
         shutil.rmtree(self._data, ignore_errors=True)
-        self._ground.run(
+        self._directory.run(
             *("pg_basebackup", "-D", str(self._data), "-d", primary.conninfo, "-N"),
             *(["-R"] if is_standby else []),
             *("--checkpoint", "fast"),
@@ -121,24 +121,24 @@ class Server:
         if standby_names:  # an option of the command cannot be changed later
             settings["synchronous_standby_names"] = standby_names
         flags = [part for name, value in settings.items() for part in ("-c", f"{name}={value}")]
-        program = str(self._ground.binaries / "postgres")
-        with (self._ground.home / f"{self.name}.log").open("ab") as log:
+        program = str(self._directory.binaries / "postgres")
+        with (self._directory.home / f"{self.name}.log").open("ab") as log:
             self._watcher = subprocess.Popen(
                 ["/bin/sh", "-c", _WATCH, "watch", program, "-D", str(self._data), *flags],
                 stdin=subprocess.PIPE,
                 stdout=log,
                 stderr=log,
-                env=self._ground.environment,
-                cwd=self._ground.home,
+                env=self._directory.environment,
+                cwd=self._directory.home,
                 start_new_session=True,
-                **self._ground.user,
+                **self._directory.user,
             )
-        self._wait(lambda: self.ask("SELECT 1") == 1, "it does not respond")
+        self._wait(lambda: self.query("SELECT 1") == 1, "it does not respond")
 
-    def ask(self, question: str) -> Any:
+    def query(self, statement: str) -> Any:
         """Return one value from one statement, or None if the server does not respond."""
         with suppress(psycopg.OperationalError), psycopg.connect(self.conninfo) as connection:
-            row = connection.execute(question).fetchone()  # type: ignore[call-overload]
+            row = connection.execute(statement).fetchone()  # type: ignore[call-overload]
             return None if row is None else row[0]
 
     def set_standby_names(self, names: str) -> None:
@@ -147,17 +147,17 @@ class Server:
             connection.execute(f"ALTER SYSTEM SET synchronous_standby_names = '{names}'")
             connection.execute("SELECT pg_reload_conf()")
         self._wait(
-            lambda: self.ask("SHOW synchronous_standby_names") == names, "it is not reloaded"
+            lambda: self.query("SHOW synchronous_standby_names") == names, "it is not reloaded"
         )
 
     def wait_for_standby(self) -> None:
         """Wait until a standby follows whom commits wait for."""
         synchronous = "SELECT count(*) FROM pg_stat_replication WHERE sync_state = 'sync'"
-        self._wait(lambda: self.ask(synchronous) == 1, "no standby follows it")
+        self._wait(lambda: self.query(synchronous) == 1, "no standby follows it")
 
     def promote(self) -> None:
         """Make a standby the primary, and wait until it takes writes."""
-        assert self.ask("SELECT pg_promote(true, 30)") is True
+        assert self.query("SELECT pg_promote(true, 30)") is True
 
     def kill(self) -> None:
         """SIGKILL to the server and to every process of it; back when none of them is left."""
@@ -204,12 +204,12 @@ class Server:
             with suppress(psutil.NoSuchProcess):
                 process.send_signal(number)
 
-    def _wait(self, is_so: Any, otherwise: str) -> None:
+    def _wait(self, condition: Any, failure: str) -> None:
         until = time.monotonic() + READY_S
-        while not is_so():
+        while not condition():
             assert time.monotonic() < until, (
-                f"{self.name}: {otherwise}: "
-                + (self._ground.home / f"{self.name}.log").read_text(errors="replace")[-1000:]
+                f"{self.name}: {failure}: "
+                + (self._directory.home / f"{self.name}.log").read_text(errors="replace")[-1000:]
             )
             time.sleep(0.02)
 
@@ -224,17 +224,17 @@ def _is_alive(process: psutil.Process) -> bool:
 class Pair:
     """A primary and its synchronous standby, and the URL that leads to whichever takes writes."""
 
-    def __init__(self, ground: Ground, *, is_strict: bool) -> None:
+    def __init__(self, directory: ServerDirectory, *, is_strict: bool) -> None:
         """With ``is_strict``, the promoted standby waits for a standby of its own before it acknowledges."""
-        self.primary, self.standby = Server(ground, "first"), Server(ground, "second")
+        self.primary, self.standby = Server(directory, "first"), Server(directory, "second")
         self.hosts = ",".join(f"127.0.0.1:{one.port}" for one in (self.primary, self.standby))
-        self.primary.make()
+        self.primary.initdb()
         self.primary.start(standby_names="*")
         self.standby.copy(self.primary)
         self.standby.start(standby_names="*" if is_strict else "")
         self.primary.wait_for_standby()
 
-    def swap(self) -> None:
+    def promote_standby(self) -> None:
         """Promote the standby."""
         self.standby.promote()
         self.primary, self.standby = self.standby, self.primary
@@ -245,10 +245,10 @@ class Pair:
 
 
 @contextmanager
-def ground(folder: Path | None = None) -> Iterator[Ground]:
+def server_directory(folder: Path | None = None) -> Iterator[ServerDirectory]:
     """A place for servers, in memory or below a folder, gone at the end with everything in it."""
     home = Path(tempfile.mkdtemp(prefix="landed-pg-", dir=folder or postgres.in_memory()))
     try:
-        yield Ground(home)
+        yield ServerDirectory(home)
     finally:
         shutil.rmtree(home, ignore_errors=True)

@@ -30,22 +30,22 @@ from tests.system.log.accounts_process import Process
 from tests.system.log.failover import rows
 from tests.system.log.failover.deployment import (
     ACCOUNTS,
-    PATIENCE_S,
+    CALL_TIMEOUT_S,
     RESPONSE_WITHIN_S,
     WINDOW_S,
     Deployment,
     Load,
 )
 from tests.system.log.failover.recorder import Recorder, add_summary
-from tests.system.log.failover.servers import Pair, ground
+from tests.system.log.failover.servers import Pair, server_directory
 
-FEW = 12
+SUCCESSES_PER_STEP = 12
 """Successes to wait for between two events."""
 
 
 @contextmanager
 def pair_of(*, is_strict: bool) -> Iterator[Pair]:
-    with ground() as home:
+    with server_directory() as home:
         pair = Pair(home, is_strict=is_strict)
         try:
             yield pair
@@ -58,44 +58,44 @@ async def audit(
 ) -> None:
     """Compare the new primary's log and rows with all responses."""
     await recorder.read_log(deployment.log)
-    assert rows.packed(recorder.landed_ids()) == rows.of_postgres(pair.primary.conninfo)
+    assert rows.packed(recorder.committed_ids()) == rows.of_postgres(pair.primary.conninfo)
     recorder.verify(excused)
 
 
-async def sleep_through(projection: str, test: pytest.FixtureRequest) -> None:
+async def fail_over_frozen_primary(projection: str, test: pytest.FixtureRequest) -> None:
     """The primary stands still, is succeeded, wakes, and is fenced at last."""
     rng = random.Random(f"{projection}/asleep")
     # Without strict mode, as it is usual: the new primary acknowledges alone until it has a standby.
     with pair_of(is_strict=False) as pair:
         deployment = Deployment(projection, pair.hosts)
-        async with loaded(deployment, rng) as (recorder, load):
-            load.looks = 0.0  # the old primary serves stale reads
+        async with start_deployment(deployment, rng) as (recorder, load):
+            load.read_probability = 0.0  # the old primary serves stale reads
             pinned, old = deployment.replicas, pair.primary
-            async with load.on():
-                await load.until_acknowledged(FEW)
+            async with load.running():
+                await load.until_acknowledged(SUCCESSES_PER_STEP)
                 await asyncio.to_thread(old.freeze)
-                await asyncio.to_thread(pair.swap)
+                await asyncio.to_thread(pair.promote_standby)
                 # Callers are led to a replica that knows the new primary alone: once the old one wakes, it
                 # takes writes again as far as a connection can tell, and never acknowledges them.
-                deployment.lead_to(f"127.0.0.1:{pair.primary.port}")
+                deployment.set_hosts(f"127.0.0.1:{pair.primary.port}")
                 deployment.replicas = [await deployment.replica()]
-                await load.until_acknowledged(FEW)
+                await load.until_acknowledged(SUCCESSES_PER_STEP)
                 requested = await send_pinned(recorder, pinned, rng)
                 await asyncio.to_thread(old.thaw)
-                await load.until_acknowledged(FEW)
+                await load.until_acknowledged(SUCCESSES_PER_STEP)
                 requested += await send_pinned(recorder, pinned, rng)
                 # It knows nothing of what happened since; a read from it shows that.
                 count = "SELECT count(*) FROM landed.landed_log_entries"
-                assert old.ask(count) < pair.primary.ask(count)
+                assert old.query(count) < pair.primary.query(count)
                 await asyncio.to_thread(old.kill)
                 deployment.replicas += pinned
-                await load.until_acknowledged(FEW)
-            await load.settle()
+                await load.until_acknowledged(SUCCESSES_PER_STEP)
+            await load.retry_all()
         await audit(recorder, deployment, pair, {call.number for call in requested})
-    heard = Counter(type(call.outcome).__name__ for call in requested)
+    outcomes = Counter(type(call.outcome).__name__ for call in requested)
     add_summary(
         test,
-        f"{projection}, a primary that slept: {recorder.counts()}; its replicas said {dict(heard)}",
+        f"{projection}, a primary that slept: {recorder.summarize()}; its replicas said {dict(outcomes)}",
     )
 
 
@@ -112,7 +112,9 @@ async def send_pinned(
         for account in ACCOUNTS
     ]
     requested = [
-        recorder.call(on, request, timeout_s=PATIENCE_S) for request in requests for on in pinned
+        recorder.call(replica, request, timeout_s=CALL_TIMEOUT_S)
+        for request in requests
+        for replica in pinned
     ]
     calls = await asyncio.gather(*requested)
     for call in calls:
@@ -121,7 +123,7 @@ async def send_pinned(
 
 
 @asynccontextmanager
-async def loaded(
+async def start_deployment(
     deployment: Deployment, rng: random.Random
 ) -> AsyncIterator[tuple[Recorder, Load]]:
     """Start the replicas, and end them afterwards."""
@@ -140,7 +142,7 @@ async def test_an_old_primary_that_resumes_after_a_failover_acknowledges_no_writ
     projection: str, request: pytest.FixtureRequest
 ) -> None:
     async with asyncio.timeout(2 * RESPONSE_WITHIN_S):
-        await sleep_through(projection, request)
+        await fail_over_frozen_primary(projection, request)
 
 
 @pytest.mark.parametrize("is_restarted", [False, True])
@@ -161,7 +163,7 @@ async def test_a_commit_that_no_standby_received_is_lost_in_a_failover_but_kept_
             pair.primary.start(standby_names="*")
         else:
             pair.standby.start()
-            pair.swap()
+            pair.promote_standby()
         async with asyncio.timeout(10), await landed.log.connect(url, **bounds) as log:
             page = await log.read(Read(key()))
             assert [batch.version for batch in page.batches] == [1, 2][: 1 + is_restarted]

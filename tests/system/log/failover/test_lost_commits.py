@@ -12,7 +12,7 @@ from landed.log import Read, connect
 from tests.aggregates.shop import issue
 from tests.aggregates.test_renames import Release
 from tests.log.conformance.suite.harness import key, write
-from tests.system.log.failover.servers import Server, ground
+from tests.system.log.failover.servers import Server, server_directory
 from tests.system.log.failover.test_failover import pair_of
 
 pytestmark = pytest.mark.slow
@@ -26,11 +26,11 @@ def add(release: Release, cents: int) -> int:
 @pytest.mark.parametrize("loss", ["failover", "snapshot"])
 def test_no_command_sees_an_event_that_the_server_has_lost(loss):
     """Another process reuses the lost version, so the cached state seems current."""
-    with ground() as home, ExitStack() as stack:
+    with server_directory() as home, ExitStack() as stack:
         old, new = Server(home, "old"), Server(home, "new")
         stack.callback(old.stop)
         stack.callback(new.stop)
-        old.make()
+        old.initdb()
         old.start()
         url = f"postgresql://postgres@127.0.0.1:{old.port},127.0.0.1:{new.port}/postgres"
         running, other = (stack.enter_context(closing(Release(url, "card"))) for _ in range(2))
@@ -53,7 +53,7 @@ async def test_a_failover_is_no_restore_if_both_servers_wait(is_strict, restores
             await log.write(write(key(), 1))
             before = await log.info()
             pair.primary.kill()
-            pair.swap()
+            pair.promote_standby()
             assert len((await log.read(Read(key()))).batches) == 1
             assert (await log.info()).restore_epoch == before.restore_epoch + restores
 
@@ -71,6 +71,6 @@ async def test_a_failover_is_a_restore_once_commits_no_longer_wait():
             pair.primary.set_standby_names("")
             await log.read(Read(key()))
             pair.primary.kill()
-            pair.swap()
+            pair.promote_standby()
             await log.read(Read(key()))
             assert (await log.info()).restore_epoch == before.restore_epoch + 1
