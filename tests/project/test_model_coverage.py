@@ -17,11 +17,11 @@ from landed.inbox.source import Source
 from landed.ops.triage.incident_text import PAST_TENSE
 from landed.ops.triage.task_actions import Verb
 from tests.project.test_rules import ROOT
-from tests.simulation.mutations.grounds import SHOP
+from tests.simulation.mutations.simulations import SHOP
 from tests.simulation.mutations.table import MUTATIONS
 from tests.simulation.shop import generator
 from tests.simulation.shop.invariants import INVARIANTS
-from tests.simulation.shop.operating import ACTIONS
+from tests.simulation.shop.operator_actions import ACTIONS
 from tests.simulation.shop.scenario import Data, Deliver, Deploy, Enqueue
 
 REGISTRATIONS: dict[str, Any] = {
@@ -164,6 +164,6 @@ def test_the_random_scenario_runner_calls_every_operator_cli_command_not_explici
 def test_each_invariant_of_the_random_application_test_has_an_injected_bug_and_is_documented() -> (
     None
 ):
-    assert {one.caught_by for one in MUTATIONS if one.ground is SHOP} == set(INVARIANTS)
+    assert {one.caught_by for one in MUTATIONS if one.simulation is SHOP} == set(INVARIANTS)
     page = (ROOT / "docs/development/model.md").read_text()
     assert [name for name in INVARIANTS if f"`{name}`" not in page] == []

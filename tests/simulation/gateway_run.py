@@ -242,7 +242,7 @@ class Server:
                 thread.submit(landed.close_sync).result()
 
 
-class Life:
+class GatewayRun:
     """One seed's steps. ``counts`` records what happened, so that a test can show its coverage."""
 
     def __init__(self, seed: int, client: Client, log_url: str, counts: Counter[str]) -> None:
@@ -259,9 +259,9 @@ class Life:
         actions = {
             self.save: 8,
             self.sync: 8,
-            self.settle: 2,
+            self.sync_without_faults: 2,
             self.save_again: 2,
-            self.decide: 2,
+            self.resume_or_discard: 2,
             self.deliver_late: 2,
             self.change_rules: 3,
             self.deploy_server: 2,
@@ -300,7 +300,7 @@ class Life:
             )
             name, cents = self.rng.choice(NAMES), self.rng.randint(1, 999)
             self.saved.append(Saved(len(self.saved), uuid4(), self.queue, name, cents, extra))
-            self.hand_over(self.saved[-1])
+            self.save_on_client(self.saved[-1])
 
     def save_again(self) -> None:
         if own := [one for one in self.saved if one.login == self.queue]:
@@ -308,12 +308,12 @@ class Life:
             self.counts["saved again after its commit"] += one.number in self.read_committed()
             one.is_in_order &= not one.is_gone
             one.is_gone = False
-            self.hand_over(one)
+            self.save_on_client(one)
 
-    def hand_over(self, one: Saved) -> None:
+    def save_on_client(self, one: Saved) -> None:
         self.client.save(one.name, one.as_event(self.release), one.id, FIRST_MS + one.number)
 
-    def decide(self) -> None:
+    def resume_or_discard(self) -> None:
         view = self.client.view()
         for number in sorted(view.rejected | view.deferred):
             one = self.saved[number]
@@ -405,7 +405,7 @@ class Life:
             self.counts["kills"] += 1
             self.restart()
 
-    def settle(self) -> None:
+    def sync_without_faults(self) -> None:
         """On a good network, each name ends with no events or with a verdict that the user can act on."""
 
         def network(body: bytes) -> tuple[int, bytes]:

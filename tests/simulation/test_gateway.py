@@ -1,4 +1,4 @@
-"""Generated lives of a device that syncs through the gateway, and the bugs that they must detect."""
+"""Generated runs of a device that syncs through the gateway, and the bugs that they must detect."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from landed.aggregates.gateway import admission, gateway, journal
 from landed.log import DeviceQueue
 from landed.log.offline.models import EventIdReusedError
 from landed.log.offline.store import QueueStore
-from tests.simulation.gateway_run import COVERED, Life, Login, Network, View
+from tests.simulation.gateway_run import COVERED, GatewayRun, Login, Network, View
 
 pytestmark = pytest.mark.slow
 
@@ -104,12 +104,12 @@ def log_url(tmp_path_factory: pytest.TempPathFactory) -> str:
     return f"sqlite:///{tmp_path_factory.mktemp('log')}/log.sqlite"
 
 
-def live(seeds: range, folder: Path, log_url: str) -> Counter[str]:
+def run_seeds(seeds: range, folder: Path, log_url: str) -> Counter[str]:
     counts: Counter[str] = Counter()
     for seed in seeds:
         device = Device(folder)
         try:
-            Life(seed, device, log_url, counts).run(STEPS)
+            GatewayRun(seed, device, log_url, counts).run(STEPS)
         finally:
             device.stop()
     return counts
@@ -119,7 +119,7 @@ def live(seeds: range, folder: Path, log_url: str) -> Counter[str]:
 def test_each_event_of_a_device_commits_once_with_its_meaning_or_stays_visible(
     seeds, tmp_path, log_url, request
 ):
-    counts = live(range(seeds), tmp_path, log_url)
+    counts = run_seeds(range(seeds), tmp_path, log_url)
     request.node.user_properties.append(("summary", str(dict(counts))))
     assert [one for one in COVERED if not counts[one]] == []
 
@@ -127,7 +127,7 @@ def test_each_event_of_a_device_commits_once_with_its_meaning_or_stays_visible(
 # --- Injected bugs
 
 
-def judge_before_the_lookup(patch: pytest.MonkeyPatch) -> None:
+def authorize_before_the_lookup(patch: pytest.MonkeyPatch) -> None:
     commit = gateway.Gateway._commit
 
     async def deny_first(self, caller, upload):
@@ -215,7 +215,7 @@ def accept_unlisted_types(patch: pytest.MonkeyPatch) -> None:
 @pytest.mark.parametrize(
     ("inject", "symptom"),
     [
-        (judge_before_the_lookup, "committed, but shown as rejected"),
+        (authorize_before_the_lookup, "committed, but shown as rejected"),
         (reject_without_a_journal_entry, "but is committed|committed, but shown as rejected"),
         (write_the_journal_at_any_version, "committed twice|shown as rejected"),
         (skip_the_upcasts, "another meaning"),
@@ -229,9 +229,9 @@ def accept_unlisted_types(patch: pytest.MonkeyPatch) -> None:
     ],
     ids=lambda one: getattr(one, "__name__", ""),
 )
-def test_the_generated_lives_of_a_device_detect_an_injected_bug(
+def test_the_generated_runs_of_a_device_detect_an_injected_bug(
     inject, symptom, tmp_path, log_url, monkeypatch
 ):
     inject(monkeypatch)
     with pytest.raises(AssertionError, match=symptom):
-        live(range(40), tmp_path, log_url)
+        run_seeds(range(40), tmp_path, log_url)

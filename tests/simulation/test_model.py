@@ -204,7 +204,7 @@ def test_a_route_with_once_outlasts_an_outage(is_async: bool) -> None:
 
 
 @pytest.mark.parametrize("fault", ["sold_out", "reject"])
-def test_a_refusal_says_nothing_about_a_lost_twin(fault: str) -> None:
+def test_a_rejection_proves_nothing_about_an_effect_that_a_restore_lost(fault: str) -> None:
     """After a restore, a job enqueues its effect again, which then has another key."""
     effect = Function("e1", {"on_unknown": "retry"}, api="bank", reads_body="Rejected")
     app = App(
@@ -219,7 +219,7 @@ def test_a_refusal_says_nothing_about_a_lost_twin(fault: str) -> None:
 
 
 def test_the_oracle_detects_a_call_that_joins_a_discarded_job() -> None:
-    with cancelled_job_joined.broken(), open_database("sqlite") as database:
+    with cancelled_job_joined.applied(), open_database("sqlite") as database:
         assert "no_call_is_dropped" in dict(run(DISCARDED_JOB, database).violations)
 
 

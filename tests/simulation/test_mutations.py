@@ -10,9 +10,9 @@ import functools
 
 import pytest
 
-from tests.simulation.mutations.hunt import SEEDS_MAX, hunt
-from tests.simulation.mutations.mutation import Ground, Mutation
+from tests.simulation.mutations.mutation import Mutation, Simulation
 from tests.simulation.mutations.recorded_seeds import SEEDS
+from tests.simulation.mutations.search import SEEDS_MAX, find_failing_seed
 from tests.simulation.mutations.table import MUTATIONS
 
 each = pytest.mark.parametrize("mutation", MUTATIONS, ids=lambda mutation: mutation.name)
@@ -21,18 +21,18 @@ pytestmark = [pytest.mark.slow, pytest.mark.real_loop]  # runs bring a loop of t
 
 @each
 def test_the_simulator_detects_each_injected_bug(mutation: Mutation):
-    seed = hunt(mutation, [SEEDS[mutation.name], *range(SEEDS_MAX)])
+    seed = find_failing_seed(mutation, [SEEDS[mutation.name], *range(SEEDS_MAX)])
     assert seed is not None, f"{mutation.rule}: not detected when {mutation.patch}"
 
 
 @each
 def test_the_seed_that_exposes_an_injected_bug_passes_without_that_bug(mutation: Mutation):
-    assert _sound(mutation.ground, SEEDS[mutation.name]) == {}
+    assert _run_unmutated(mutation.simulation, SEEDS[mutation.name]) == {}
 
 
 @functools.cache
-def _sound(ground: Ground, seed: int) -> dict[str, str]:
-    return ground(seed)
+def _run_unmutated(simulation: Simulation, seed: int) -> dict[str, str]:
+    return simulation(seed)
 
 
 def test_every_mutation_has_a_unique_name_and_seed():

@@ -5,10 +5,9 @@ from collections import Counter
 import pytest
 
 from landed.log.offline import sender
-from landed.log.offline import sender as landing
 from landed.log.offline.models import ConfirmedRun
 from tests.simulation.fleet.explore import collect_if_due, collected_between_runs
-from tests.simulation.offline_run import lost_by, simulate, wrong_with
+from tests.simulation.offline_run import find_violations, find_violations_after_restore, simulate
 
 pytestmark = pytest.mark.slow
 
@@ -17,41 +16,41 @@ MANY = 5_000
 RESTORED = 60
 
 
-def clean(seeds: range) -> Counter[str]:
+def check_seeds(seeds: range) -> Counter[str]:
     """Make runs and insist that nothing is wrong; returns in how many each mark was reached."""
     marks: Counter[str] = Counter()
     with collected_between_runs():
         for seed in seeds:
             collect_if_due()
             outcome = simulate(seed)
-            assert [] == wrong_with(outcome), f"seed {seed}"
+            assert [] == find_violations(outcome), f"seed {seed}"
             marks.update(set(outcome.marks))
     return marks
 
 
 @pytest.mark.real_loop
 def test_every_event_queued_on_an_offline_device_commits_once_and_in_order():
-    marks = clean(range(SEEDS))
+    marks = check_seeds(range(SEEDS))
     for mark in ("offline.landed.fresh", "offline.landed.taken", "offline.held", "killed"):
         assert marks[mark] > SEEDS // 10, marks
     assert not marks["offline.regressed"], "no store was restored here"
     assert not marks["offline.blocked"]
 
 
-def lossless(seeds: range) -> Counter[str]:
+def check_seeds_with_restores(seeds: range) -> Counter[str]:
     """Make runs whose devices are put back to backups; returns in how many each mark was reached."""
     marks: Counter[str] = Counter()
     for seed in seeds:
         outcome = simulate(seed, is_restored=True)
-        assert [] == lost_by(outcome), f"seed {seed}"
+        assert [] == find_violations_after_restore(outcome), f"seed {seed}"
         marks.update(set(+outcome.marks))
     return marks
 
 
 @pytest.mark.real_loop
 def test_a_device_restored_from_a_backup_loses_and_duplicates_nothing():
-    marks = lossless(range(500_000, 500_000 + RESTORED))
-    assert marks["put back"] > RESTORED // 10, marks
+    marks = check_seeds_with_restores(range(500_000, 500_000 + RESTORED))
+    assert marks["restored"] > RESTORED // 10, marks
     assert marks["offline.regressed"] > RESTORED // 20, marks
     assert marks["offline.renumbered"], marks
 
@@ -59,18 +58,18 @@ def test_a_device_restored_from_a_backup_loses_and_duplicates_nothing():
 @pytest.mark.long
 @pytest.mark.real_loop
 def test_a_thousand_simulations_of_a_device_restored_from_a_backup_lose_no_event():
-    lossless(range(600_000, 601_000))
+    check_seeds_with_restores(range(600_000, 601_000))
 
 
 @pytest.mark.long
 @pytest.mark.real_loop
 def test_thousands_of_simulations_of_offline_devices_violate_no_invariant():
-    clean(range(100_000, 100_000 + MANY))
+    check_seeds(range(100_000, 100_000 + MANY))
 
 
-def finds(seeds: range) -> bool:
+def has_violation(seeds: range) -> bool:
     """An event is missing, doubled or out of place in one of the runs."""
-    return any(wrong_with(simulate(seed)) for seed in seeds)
+    return any(find_violations(simulate(seed)) for seed in seeds)
 
 
 @pytest.mark.real_loop
@@ -79,9 +78,9 @@ def test_the_simulator_detects_a_device_that_marks_a_batch_synced_on_a_duplicate
 ):
     """After a restart, a batch can also contain events that were never sent."""
     monkeypatch.setattr(
-        landing, "classify_taken", lambda run, highest, owners: ConfirmedRun(run, run.last)
+        sender, "classify_taken", lambda run, highest, owners: ConfirmedRun(run, run.last)
     )
-    assert finds(range(SEEDS))
+    assert has_violation(range(SEEDS))
 
 
 @pytest.mark.real_loop
@@ -93,4 +92,4 @@ def test_the_simulator_detects_a_device_that_treats_an_unknown_outcome_as_synced
         return settled or ConfirmedRun(run, run.last)
 
     monkeypatch.setattr(sender.DirectSender, "_send", send)
-    assert finds(range(SEEDS))
+    assert has_violation(range(SEEDS))

@@ -228,14 +228,14 @@ def add_effect(
         response = await api.get(f"/effects/{api.key if contract.key else key}")
         return Found(response) if response.status_code == 200 else NotFound()
 
-    async def forbid(api: ApiClient, id: str, key: str, cents: int) -> object:
+    async def write_tombstone(api: ApiClient, id: str, key: str, cents: int) -> object:
         response = await api.post(f"/seals/{api.key if contract.key else key}")
         return Tombstoned() if response.status_code == 200 else Found(response.json())
 
     if contract.lookup is not None:
         effect.lookup(find)
     if contract.tombstone is not None:
-        effect.tombstone(forbid)
+        effect.tombstone(write_tombstone)
 
     @effect.done
     def noticed(result: Result, db: Session) -> None:

@@ -82,7 +82,7 @@ def test_four_workers_reach_but_do_not_exceed_a_rate_limit(monkeypatch, slow_ste
 
     monkeypatch.setattr(shared_limits.RateLimit, "confirm", confirm_late)
     monkeypatch.setattr(World, "respond", respond_late)
-    history = simulate({"rate_limit": 50}, lambda deployment: deployment.flow(4.5), items=151)
+    history = simulate({"rate_limit": 50}, lambda deployment: deployment.run_for(4.5), items=151)
     times = [fact.at_s for fact in history.find("sent")]
     assert (len(times), most_within(times, 1)) == (151, 50)
     assert 150 / (times[-1] - times[0]) >= 0.8 * 50
@@ -91,12 +91,12 @@ def test_four_workers_reach_but_do_not_exceed_a_rate_limit(monkeypatch, slow_ste
 @pytest.mark.parametrize("workers", [1, 4])
 def test_under_a_rate_limit_one_functions_backlog_does_not_delay_another(workers):
     async def steps(deployment: Deployment) -> None:
-        await deployment.flow(10)
+        await deployment.run_for(10)
         process, checkout = deployment.live[0], Work("e2", None, 0)
         await deployment.call(
             process, process.shop.transact(lambda db: process.shop.enqueue(db, checkout, None))
         )
-        await deployment.flow(6)
+        await deployment.run_for(6)
 
     sent = simulate({"rate_limit": 1}, steps, items=100, workers=workers).find("sent")
     assert "e2" in [fact.work.function for fact in sent]
@@ -105,7 +105,7 @@ def test_under_a_rate_limit_one_functions_backlog_does_not_delay_another(workers
 def test_a_stopping_worker_leaves_a_rate_limited_resend_to_the_next_worker_without_waiting():
     async def steps(deployment: Deployment) -> None:
         deployment.world.faults["bank"].append("drop")
-        await deployment.flow(5)
+        await deployment.run_for(5)
         app = deployment.app
         for process in list(deployment.live):
             process.worker._worker_run.grace = Grace(20)
@@ -113,7 +113,7 @@ def test_a_stopping_worker_leaves_a_rate_limited_resend_to_the_next_worker_witho
             await deployment.stop(process)
             assert deployment.machine.now_s() - started_s < 2
         await deployment.start(app)
-        await deployment.flow(60)
+        await deployment.run_for(60)
 
     api = {"rate_limit": 1 / 50, "idempotency_ttl": 3600}
     first, second = simulate(api, steps, items=1).find("sent")
@@ -136,11 +136,11 @@ def test_a_worker_that_loses_its_lease_after_taking_a_concurrency_slot_sends_no_
 
     async def steps(deployment: Deployment) -> None:
         deployment.world.faults["bank"] += ["drop"] * (step != "admit") + ["slow"] * 2
-        await deployment.flow(4)
+        await deployment.run_for(4)
         shop = deployment.live[0].shop
         enqueue = partial(shop.enqueue, work=Work("e1", None, 1), cause=None)
         await deployment.call(deployment.live[0], shop.transact(enqueue))
-        await deployment.flow(3)
+        await deployment.run_for(3)
 
     monkeypatch.setattr(shared_limits.ConcurrencyLimits, step, take_and_lose)
     sent = simulate({"concurrency": 1, "idempotency_ttl": 3600}, steps, items=1).find("sent")

@@ -12,11 +12,11 @@ from typing import TYPE_CHECKING, Annotated, Final
 
 import typer
 
-from tests.simulation.fleet.tally import Tally, watched
+from tests.simulation.fleet.tally import Tally, show_progress
 from tests.simulation.fleet.tally import as_json as json_report
 
 if TYPE_CHECKING:
-    from tests.simulation.fleet.explore import Finding, RunReport
+    from tests.simulation.fleet.explore import RunReport, RunResult
     from tests.simulation.fleet.plan import EngineName
 
 REPLICAS_MAX: Final = 5
@@ -27,7 +27,7 @@ _LAST_STEPS: Final = 60
 class EngineChoice(StrEnum):
     """Where the log of a run lies."""
 
-    DRAWN = "drawn"
+    RANDOM = "random"
     MEMORY = "memory"
     SQLITE = "sqlite"
 
@@ -38,28 +38,28 @@ class RunOptions:
 
     replicas: int = 0
     """0: drawn by each seed."""
-    engine: EngineChoice = EngineChoice.DRAWN
+    engine: EngineChoice = EngineChoice.RANDOM
 
     @property
-    def options(self) -> str:
+    def arguments(self) -> str:
         """The same as options of the command line."""
         return f"--replicas {self.replicas} --engine {self.engine.value}"
 
     def __str__(self) -> str:
         replicas = f"{self.replicas} replicas" if self.replicas else "2 to 5 replicas"
-        where = "memory or SQLite" if self.engine is EngineChoice.DRAWN else self.engine.value
+        where = "memory or SQLite" if self.engine is EngineChoice.RANDOM else self.engine.value
         return f"{replicas} on {where}"
 
     def run(self, seeds: range, jobs: int) -> Iterator[RunReport]:
         """Simulate the runs of these seeds."""
-        from tests.simulation.fleet.parallel import explore_together
+        from tests.simulation.fleet.parallel import explore_in_parallel
 
         jobs = jobs or os.cpu_count() or 1
-        return explore_together(
+        return explore_in_parallel(
             seeds, jobs=jobs, replicas=self.replicas or None, engine=self._engine
         )
 
-    def run_one(self, seed: int) -> Finding:
+    def run_one(self, seed: int) -> RunResult:
         """Simulate one run and keep everything that happened in it."""
         from tests.simulation.fleet.explore import simulate
         from tests.simulation.fleet.plan import draw
@@ -70,7 +70,7 @@ class RunOptions:
     @property
     def _engine(self) -> EngineName | None:
         match self.engine:
-            case EngineChoice.DRAWN:
+            case EngineChoice.RANDOM:
                 return None
             case EngineChoice.MEMORY:
                 return "memory"
@@ -93,7 +93,7 @@ def explore(
     ] = 0,
     engine: Annotated[
         EngineChoice, typer.Option("--engine", help="Where the log lies.")
-    ] = EngineChoice.DRAWN,
+    ] = EngineChoice.RANDOM,
     jobs: Annotated[int, typer.Option("--jobs", min=0, help="Processes; 0 for one a core.")] = 0,
     as_json: Annotated[bool, typer.Option("--json", help="Print JSON.")] = False,
 ) -> None:
@@ -106,72 +106,74 @@ def explore(
 
     Example: python -m tests.simulation.fleet --seeds 1000
     """
-    kind = RunOptions(replicas, engine)
+    options = RunOptions(replicas, engine)
     if seed is not None:
-        finding = kind.run_one(seed)
-        _print_run(finding, as_json=as_json)
-        raise typer.Exit(1 if finding.violations else 0)
+        result = options.run_one(seed)
+        _print_run(result, as_json=as_json)
+        raise typer.Exit(1 if result.violations else 0)
     from tests.simulation.fleet.checks.coverage import ALL_MARKS
 
     tally = Tally()
     began = time.perf_counter()
-    for report in watched(kind.run(range(start, start + seeds), jobs), seeds, len(ALL_MARKS)):
+    for report in show_progress(
+        options.run(range(start, start + seeds), jobs), seeds, len(ALL_MARKS)
+    ):
         tally.add(report)
         if tally.failure is not None:
             break
     tally.took_s = time.perf_counter() - began
-    failed = None if tally.failure is None else kind.run_one(tally.failure.seed)
+    failed = None if tally.failure is None else options.run_one(tally.failure.seed)
     if as_json:
-        replay = "" if failed is None else _replay_command(failed.plan.seed, kind)
+        replay = "" if failed is None else _replay_command(failed.plan.seed, options)
         typer.echo(json.dumps(json_report(tally, start, replay, ALL_MARKS)))
     else:
-        _print_table(tally, start, kind)
+        _print_table(tally, start, options)
         if failed is not None:
             typer.echo("")
             _print_timeline(failed, last=_LAST_STEPS)
-            typer.echo(f"\nreplay it whole: {_replay_command(failed.plan.seed, kind)}")
+            typer.echo(f"\nreplay it whole: {_replay_command(failed.plan.seed, options)}")
     raise typer.Exit(0 if failed is None else 1)
 
 
-def _print_run(finding: Finding, *, as_json: bool) -> None:
+def _print_run(result: RunResult, *, as_json: bool) -> None:
     from tests.simulation.fleet.timeline import format_timeline
 
     if as_json:
-        violations = [violation._asdict() for violation in finding.violations]
+        violations = [violation._asdict() for violation in result.violations]
         reported = {
-            "seed": finding.plan.seed,
+            "seed": result.plan.seed,
             "violations": violations,
-            "timeline": format_timeline(finding.history),
+            "timeline": format_timeline(result.history),
         }
         typer.echo(json.dumps(reported))
     else:
-        _print_timeline(finding, last=None)
+        _print_timeline(result, last=None)
 
 
-def _print_timeline(finding: Finding, *, last: int | None) -> None:
-    for line in _timeline(finding, last=last):
+def _print_timeline(result: RunResult, *, last: int | None) -> None:
+    for line in _timeline(result, last=last):
         typer.echo(line)
 
 
-def _timeline(finding: Finding, *, last: int | None) -> Iterator[str]:
-    from tests.simulation.fleet.timeline import format_timeline, record_log
+def _timeline(result: RunResult, *, last: int | None) -> Iterator[str]:
+    from tests.simulation.fleet.timeline import format_final_log, format_timeline
 
-    lines = format_timeline(finding.history, last=last)
-    yield f"seed {finding.plan.seed}" + (f", its last {len(lines)} steps" if last else "")
+    lines = format_timeline(result.history, last=last)
+    yield f"seed {result.plan.seed}" + (f", its last {len(lines)} steps" if last else "")
     yield from lines
     yield "the log at the end"
-    for line in record_log(finding.history) or ["nothing"]:
+    for line in format_final_log(result.history) or ["nothing"]:
         yield f"  {line}"
-    yield "what is wrong" if finding.violations else "nothing is wrong"
-    for violation in finding.violations:
-        yield f"  {violation.invariant.replace('_', ' ')}: {violation.sentence}"
+    yield "what is wrong" if result.violations else "nothing is wrong"
+    for violation in result.violations:
+        yield f"  {violation.invariant.replace('_', ' ')}: {violation.message}"
 
 
-def _print_table(tally: Tally, start: int, kind: RunOptions) -> None:
+def _print_table(tally: Tally, start: int, options: RunOptions) -> None:
     from tests.simulation.fleet.checks.coverage import ALL_MARKS
 
     verdict = "clean" if tally.failure is None else f"wrong in the run of seed {tally.failure.seed}"
-    typer.echo(f"{tally.runs} runs from seed {start}, {kind}: {verdict}")
+    typer.echo(f"{tally.runs} runs from seed {start}, {options}: {verdict}")
     typer.echo(
         f"{tally.runs / tally.took_s:.0f} runs/s, {tally.calls} calls, "
         f"{tally.virtual_s / 3600:.1f} h of virtual time in {tally.took_s:.1f} s"
@@ -181,5 +183,5 @@ def _print_table(tally: Tally, start: int, kind: RunOptions) -> None:
         typer.echo(f"  {tally.marks[mark]:>7}  {mark}")
 
 
-def _replay_command(seed: int, kind: RunOptions) -> str:
-    return f"python -m tests.simulation.fleet --seed {seed} {kind.options}"
+def _replay_command(seed: int, options: RunOptions) -> str:
+    return f"python -m tests.simulation.fleet --seed {seed} {options.arguments}"

@@ -23,7 +23,7 @@ _COLLECT_EVERY = 5
 """Runs between two collections of garbage. With a hundred of them a collection finds nothing in the
 processor's caches, and costs twice as much a run."""
 
-_MADE = count(1)
+_RUN_NUMBERS = count(1)
 """Runs of this process."""
 
 
@@ -32,11 +32,11 @@ class Violation(NamedTuple):
 
     invariant: str
     """Its name, or ``the run ended with an error``."""
-    sentence: str
+    message: str
 
 
 @dataclass(slots=True)
-class Finding:
+class RunResult:
     """One run, and what is wrong with it."""
 
     plan: RunPlan
@@ -60,42 +60,46 @@ class RunReport(NamedTuple):
     virtual_s: float
 
 
-def simulate(plan: RunPlan, *, is_reported: bool = True) -> Finding:
+def simulate(plan: RunPlan, *, reports_arrivals: bool = True) -> RunResult:
     """Simulate one run to its end and check everything that must hold then.
 
-    ``is_reported``: also record every arrival, for the timeline.
+    ``reports_arrivals``: also record every arrival, for the timeline.
     """
     collect_if_due()
     history = History(
         service=SERVICE,
         window_s=plan.policy.window_s,
-        names=_names((*plan.keys, *plan.writer_keys)),
+        names=_short_names((*plan.keys, *plan.writer_keys)),
     )
     history.requests = [request for requests in plan.callers for request in requests]
     for request in history.requests:
         request.began_at = 0.0  # a plan can be run again
-    finding = Finding(plan, history)
+    result = RunResult(plan, history)
     loop = SimLoop(
-        plan.seed, faults=plan.faults, on_event=history.noter("network"), horizon_s=_HORIZON_S
+        plan.seed,
+        faults=plan.faults,
+        on_event=history.event_callback("network"),
+        horizon_s=_HORIZON_S,
     )
-    loop.network.reports_arrivals = is_reported
+    loop.network.reports_arrivals = reports_arrivals
     begun_at = loop.time()
     try:
         loop.run(_run(plan, history))
     except Exception as error:  # noqa: BLE001  # whatever it is, it is the finding
-        finding.violations.append(Violation("the run ended with an error", _describe(error)))
+        result.violations.append(Violation("the run ended with an error", _describe(error)))
     else:
-        finding.violations += [
-            Violation("at_the_moment", _named(reported, history)) for reported in history.broken
+        result.violations += [
+            Violation("during_the_run", _shorten_keys(reported, history))
+            for reported in history.violations
         ]
         for invariant in INVARIANTS:
-            finding.violations += [
-                Violation(invariant.__name__, sentence) for sentence in invariant(history)
+            result.violations += [
+                Violation(invariant.__name__, message) for message in invariant(history)
             ]
     finally:
-        finding.virtual_s = loop.time() - begun_at
+        result.virtual_s = loop.time() - begun_at
         loop.close()
-    return finding
+    return result
 
 
 def explore(
@@ -107,15 +111,15 @@ def explore(
     """Make one run a seed, in order, and report on each. See ``plan.draw``."""
     with collected_between_runs():
         for seed in seeds:
-            finding = simulate(draw(seed, replicas=replicas, engine=engine), is_reported=False)
+            result = simulate(draw(seed, replicas=replicas, engine=engine), reports_arrivals=False)
             yield RunReport(
                 seed,
-                tuple(finding.violations),
-                finding.marks,
-                len(finding.history.calls),
-                finding.virtual_s,
+                tuple(result.violations),
+                result.marks,
+                len(result.history.calls),
+                result.virtual_s,
             )
-            del finding
+            del result
 
 
 @contextmanager
@@ -141,12 +145,12 @@ def collected_between_runs() -> Iterator[None]:
 
 def collect_if_due() -> None:
     """A run is about to begin: see ``collected_between_runs``."""
-    if not next(_MADE) % _COLLECT_EVERY and not gc.isenabled():
+    if not next(_RUN_NUMBERS) % _COLLECT_EVERY and not gc.isenabled():
         gc.collect()
         gc.freeze()  # what was imported meanwhile stays
 
 
-def _names(keys: Iterable[AggregateKey]) -> dict[AggregateKey, str]:
+def _short_names(keys: Iterable[AggregateKey]) -> dict[AggregateKey, str]:
     """A, B, C and so on; A1 behind Z."""
     return {
         key: chr(ord("A") + number % 26) + (str(number // 26) if number >= 26 else "")
@@ -154,11 +158,11 @@ def _names(keys: Iterable[AggregateKey]) -> dict[AggregateKey, str]:
     }
 
 
-def _named(sentence: str, history: History) -> str:
+def _shorten_keys(message: str, history: History) -> str:
     """By the short names of aggregates."""
     for key, name in history.names.items():
-        sentence = sentence.replace(str(key), name)
-    return sentence
+        message = message.replace(str(key), name)
+    return message
 
 
 async def _run(plan: RunPlan, history: History) -> None:

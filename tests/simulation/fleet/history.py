@@ -15,7 +15,7 @@ from landed.log.commands.models import CommandOutcome
 from landed.log.ids import AggregateKey, EventId
 from landed.log.model import Batch, Delete, FeedEntry, Trim, Write
 from tests.simulation.fleet.disk.expected_log import LogChange
-from tests.simulation.fleet.disk.file_reader import Filed
+from tests.simulation.fleet.disk.file_reader import BatchRow
 
 
 class TimelineEntry(NamedTuple):
@@ -24,7 +24,7 @@ class TimelineEntry(NamedTuple):
     at: float
     """Virtual seconds."""
     host: str
-    what: str
+    name: str
     """A dotted name, like that of a log event."""
     fields: Mapping[str, object]
 
@@ -79,7 +79,7 @@ class RecordedCall:
     """One of its writes was resent without its knowledge, and it has only the second response."""
     deadline_at: float = math.inf
     """No request to the log on its behalf may last longer."""
-    is_last: bool = False
+    is_after_faults: bool = False
     """Made at the end, when nothing goes wrong and nothing is late any more."""
 
     @property
@@ -88,7 +88,7 @@ class RecordedCall:
         return self.outcome if isinstance(self.outcome, Done) else None
 
 
-class PlainRead(NamedTuple):
+class BalanceRead(NamedTuple):
     """One plain read of one account through a replica."""
 
     key: AggregateKey
@@ -99,7 +99,7 @@ class PlainRead(NamedTuple):
     version: int
 
 
-class Shipped(NamedTuple):
+class ForeignEvent(NamedTuple):
     """An event that the foreign writer knows to be in the log."""
 
     key: AggregateKey
@@ -113,36 +113,36 @@ class WriterOperation:
     """One operation of a writer."""
 
     request: Write | Trim | Delete
-    is_reported: bool = False
+    is_acknowledged: bool = False
     """It heard that it was done."""
 
 
 @dataclass(slots=True)
-class Truth:
+class FinalLog:
     """What the log holds at the end."""
 
     batches: dict[AggregateKey, tuple[Batch, ...]] = field(default_factory=dict)
     feed: tuple[FeedEntry, ...] = ()
-    filed: Mapping[bytes, Sequence[Filed]] | None = None
+    file_rows: Mapping[bytes, Sequence[BatchRow]] | None = None
     """The same batches as the rows of the file, by packed key; None if the log was in memory."""
     operations: Sequence[LogChange] = ()
     """Every committed change of the random writers' aggregates, in order, readable or not."""
-    _known: dict[tuple[AggregateKey, UUID], tuple[tuple[Batch, ...], dict[int, list[Batch]]]] = (
+    _cache: dict[tuple[AggregateKey, UUID], tuple[tuple[Batch, ...], dict[int, list[Batch]]]] = (
         field(default_factory=dict)
     )
 
-    def fleets(self, key: AggregateKey, client_id: UUID) -> dict[int, list[Batch]]:
+    def batches_by_event_id(self, key: AggregateKey, client_id: UUID) -> dict[int, list[Batch]]:
         """The batches of one client on one aggregate, by the event ids they carry."""
         batches = self.batches.get(key, ())
-        known = self._known.get((key, client_id))
-        if known is not None and known[0] is batches:
-            return known[1]
+        cached = self._cache.get((key, client_id))
+        if cached is not None and cached[0] is batches:
+            return cached[1]
         by_id: dict[int, list[Batch]] = {}
         for batch in batches:
             if batch.client_id == client_id:
                 for number in {event.event_id.int for event in batch.events if event.event_id}:
                     by_id.setdefault(number, []).append(batch)
-        self._known[key, client_id] = batches, by_id
+        self._cache[key, client_id] = batches, by_id
         return by_id
 
 
@@ -165,20 +165,20 @@ class History:
         self.requests: list[CallerRequest] = []
         self.calls: list[RecordedCall] = []
         self._calls_of: dict[int, list[RecordedCall]] = {}
-        self.looks: list[PlainRead] = []
-        self.shipped: list[Shipped] = []
+        self.reads: list[BalanceRead] = []
+        self.foreign_events: list[ForeignEvent] = []
         self.random_writes: list[WriterOperation] = []
-        self.truth = Truth()
-        self.broken: list[str] = []
+        self.final_log = FinalLog()
+        self.violations: list[str] = []
         """What was seen to be wrong at the step at which it went wrong."""
         self.now: Callable[[], float] = float
         """The loop's time; set when the run begins."""
 
-    def note(self, host: str, what: str, /, **fields: object) -> None:
+    def record(self, host: str, name: str, /, **fields: object) -> None:
         """Add a line to the timeline."""
-        self.entries.append(TimelineEntry(self.now(), host, what, fields))
+        self.entries.append(TimelineEntry(self.now(), host, name, fields))
 
-    def noter(self, host: str) -> Callable[[str, Mapping[str, object]], None]:
+    def event_callback(self, host: str) -> Callable[[str, Mapping[str, object]], None]:
         """Return the callback that records one host's log events."""
 
         def on_event(name: str, fields: Mapping[str, object]) -> None:
@@ -186,15 +186,17 @@ class History:
 
         return on_event
 
-    def begin(self, request: CallerRequest, replica: str, *, is_last: bool) -> RecordedCall:
+    def begin(self, request: CallerRequest, replica: str, *, is_after_faults: bool) -> RecordedCall:
         """Open the record of a call."""
-        call = RecordedCall(len(self.calls) + 1, request, replica, self.now(), is_last=is_last)
+        call = RecordedCall(
+            len(self.calls) + 1, request, replica, self.now(), is_after_faults=is_after_faults
+        )
         if not request.began_at:
             request.began_at = self.now()
-        self.take(call)
+        self.add_call(call)
         return call
 
-    def take(self, call: RecordedCall) -> None:
+    def add_call(self, call: RecordedCall) -> None:
         """Add the record of a call."""
         self.calls.append(call)
         self._calls_of.setdefault(call.request.event_id.int, []).append(call)
@@ -203,15 +205,6 @@ class History:
         """Every call made under one event id."""
         return self._calls_of.get(event_id.int, [])
 
-    def landed(self, key: AggregateKey, event_id: EventId) -> list[Batch]:
+    def batches_of(self, key: AggregateKey, event_id: EventId) -> list[Batch]:
         """The fleet's batches on an aggregate that carry an event id."""
-        return self.truth.fleets(key, self.service).get(event_id.int, [])
-
-
-def describe(value: Any, names: Mapping[AggregateKey, str]) -> str:
-    """Say a field of a timeline in few words."""
-    if isinstance(value, AggregateKey):
-        return names.get(value, str(value))
-    if isinstance(value, tuple):
-        return "(" + ", ".join(describe(item, names) for item in value) + ")"
-    return f"{value}"
+        return self.final_log.batches_by_event_id(key, self.service).get(event_id.int, [])

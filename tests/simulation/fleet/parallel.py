@@ -13,23 +13,23 @@ from tests.simulation.fleet.process_pool import worker_processes
 
 SeedsWork = Callable[[range], Iterable[RunReport]]
 
-_SEEDS_AT_ONCE: Final = 25
+_CHUNK_SIZE: Final = 25
 """Half a second of work, so that a failure stops all processes soon."""
 
 
-def explore_together(
+def explore_in_parallel(
     seeds: range,
     *,
     jobs: int,
     replicas: int | None = 2,
     engine: EngineName | None = "memory",
 ) -> Iterator[RunReport]:
-    """``explore`` on ``jobs`` processes. See ``share``."""
+    """``explore`` on ``jobs`` processes. See ``distribute``."""
     work = partial(explore, replicas=replicas, engine=engine)
-    yield from share(seeds, work, jobs=jobs, size=_SEEDS_AT_ONCE)
+    yield from distribute(seeds, work, jobs=jobs, size=_CHUNK_SIZE)
 
 
-def share(seeds: range, work: SeedsWork, *, jobs: int, size: int) -> Iterator[RunReport]:
+def distribute(seeds: range, work: SeedsWork, *, jobs: int, size: int) -> Iterator[RunReport]:
     """Run ``work`` on ``jobs`` processes, ``size`` seeds at once. Reports come as they are ready.
 
     With one job no process is started, and reports come in the order of the seeds. Stop iterating,
@@ -41,11 +41,11 @@ def share(seeds: range, work: SeedsWork, *, jobs: int, size: int) -> Iterator[Ru
     chunks = [seeds[at : at + size] for at in range(0, len(seeds), size)]
     with worker_processes(jobs) as workers:
         futures: list[Future[list[RunReport]]] = [
-            workers.submit(_listed, work, chunk) for chunk in chunks
+            workers.submit(_run_chunk, work, chunk) for chunk in chunks
         ]
         for future in as_completed(futures):
             yield from future.result()
 
 
-def _listed(work: SeedsWork, seeds: range) -> list[RunReport]:
+def _run_chunk(work: SeedsWork, seeds: range) -> list[RunReport]:
     return list(work(seeds))

@@ -15,7 +15,7 @@ from contextlib import contextmanager
 def worker_processes(jobs: int) -> Iterator[ProcessPoolExecutor]:
     """Start ``jobs`` processes. What has not begun when the block ends is not begun any more."""
     workers = ProcessPoolExecutor(
-        jobs, mp_context=multiprocessing.get_context("spawn"), initializer=_settle_in
+        jobs, mp_context=multiprocessing.get_context("spawn"), initializer=_initialize_worker
     )
     try:
         yield workers
@@ -23,15 +23,15 @@ def worker_processes(jobs: int) -> Iterator[ProcessPoolExecutor]:
         workers.shutdown(wait=True, cancel_futures=True)
 
 
-def _settle_in() -> None:
+def _initialize_worker() -> None:
     """As in ``collected_between_runs``, for the whole process; and end it with its parent."""
     gc.collect()
     gc.freeze()
     gc.disable()
-    threading.Thread(target=_end_with_the_parent, daemon=True).start()
+    threading.Thread(target=_exit_with_parent, daemon=True).start()
 
 
-def _end_with_the_parent() -> None:
+def _exit_with_parent() -> None:
     """A parent that is killed cannot end its workers, and they would wait for work indefinitely."""
     parent = multiprocessing.parent_process()
     assert parent is not None

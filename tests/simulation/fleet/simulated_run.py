@@ -27,14 +27,20 @@ from tests.simulation.fleet.actors.random_writers import run_random_writers
 from tests.simulation.fleet.actors.replica import ReplicaDownError, SimulatedReplica
 from tests.simulation.fleet.actors.server_disk import Disk
 from tests.simulation.fleet.actors.server_restarts import ADDRESS, HOST, RestartingServer
-from tests.simulation.fleet.disk.faulty_store import Flaw
-from tests.simulation.fleet.disk.file_reader import File, filed, find_inconsistencies
-from tests.simulation.fleet.history import CallerRequest, History, PlainRead, RecordedCall, Truth
+from tests.simulation.fleet.disk.faulty_store import CommitFault
+from tests.simulation.fleet.disk.file_reader import FileContents, find_inconsistencies, read_file
+from tests.simulation.fleet.history import (
+    BalanceRead,
+    CallerRequest,
+    FinalLog,
+    History,
+    RecordedCall,
+)
 from tests.simulation.fleet.plan import RunPlan
 from tests.support.simulated.event_loop import on_host, sim_loop
 
 SERVICE: Final = UUID("5e771ce0-0000-4000-8000-000000000001")
-_RECORDED_LATER: Final = {"crash_server", "fail_flush", *Flaw}
+_RECORDED_LATER: Final = {"crash_server", "fail_flush", *CommitFault}
 """Faults that are recorded when they happen: at the next flush, if there is one."""
 _LATE_S: Final = 60.0
 """Long enough for the last stalled segment to arrive and the last idle connection to be dropped."""
@@ -66,7 +72,7 @@ class SimulatedRun:
         history.now = sim_loop().time
         try:
             await self._server.start()
-            shared = self._shared_views()
+            shared = self._create_shared_projection()
             self._replicas = [
                 SimulatedReplica(f"replica-{n + 1}", plan, history, self._server, shared=shared)
                 for n in range(plan.replicas)
@@ -76,18 +82,18 @@ class SimulatedRun:
             for replica in self._replicas:
                 await replica.close()
             await self._server.close()
-            history.broken += self._disk.durable.broken
+            history.violations += self._disk.expected_log.violations
             path = self._disk.path
-            file = None if path is None else filed(path)
+            file = None if path is None else read_file(path)
             if path is not None:
-                history.broken += find_inconsistencies(path)
-            history.truth = await self._read_log()
-            self._compare(file)
+                history.violations += find_inconsistencies(path)
+            history.final_log = await self._read_log()
+            self._collect_changes(file)
         finally:
             self._disk.erase()
 
-    def _shared_views(self) -> MemoryProjection[int] | None:
-        if self._plan.views != "shared":
+    def _create_shared_projection(self) -> MemoryProjection[int] | None:
+        if self._plan.projection_kind != "shared":
             return None
         return CheckedProjection(
             self._history,
@@ -95,33 +101,33 @@ class SimulatedRun:
             clock=sim_loop().clock("projection"),
         )
 
-    def _compare(self, file: File | None) -> None:
+    def _collect_changes(self, file: FileContents | None) -> None:
         """Take what was committed to the writers' aggregates as the truth: from the file if there is one."""
-        truth, durable, writer_keys = (
-            self._history.truth,
-            self._disk.durable,
+        final_log, expected_log, writer_keys = (
+            self._history.final_log,
+            self._disk.expected_log,
             set(self._plan.writer_keys),
         )
-        operations = durable.operations
+        operations = expected_log.operations
         if file is not None:
-            truth.filed = file.by_key()
-            self._history.broken += durable.misses(file.operations)
+            final_log.file_rows = file.by_key()
+            self._history.violations += expected_log.check_file(file.operations)
             operations = [
                 *file.operations,
-                *(operation for operation in operations if durable.is_dead(operation)),
+                *(operation for operation in operations if expected_log.is_removed(operation)),
             ]
         position = {
             operation.position: operation
             for operation in operations
             if operation.key in writer_keys
         }
-        truth.operations = [position[at] for at in sorted(position)]
+        final_log.operations = [position[at] for at in sorted(position)]
 
     # --- with faults ----------------------------------------------------------------------------
 
     async def _run_with_faults(self) -> None:
         async with asyncio.TaskGroup() as others:
-            others.create_task(self._disturb())
+            others.create_task(self._inject_faults())
             if self._plan.has_foreign_writer:
                 with on_host(FOREIGN_WRITER):
                     others.create_task(run_foreign_writer(self._plan, self._history, ADDRESS))
@@ -137,47 +143,49 @@ class SimulatedRun:
     async def _run_caller(self, requests: tuple[CallerRequest, ...], rng: Random) -> None:
         for request in requests:
             await asyncio.sleep(self._plan.pause_s * rng.random())
-            await self._pursue(request, rng)
+            await self._retry_until_final(request, rng)
             if rng.random() < 0.2:
-                await self._look(rng)
+                await self._read_balance(rng)
 
-    async def _pursue(self, request: CallerRequest, rng: Random) -> None:
+    async def _retry_until_final(self, request: CallerRequest, rng: Random) -> None:
         """Retry one request until its response is final, or the retries or the window end."""
         plan = self._plan
         for _ in range(plan.tries_max):
-            if not self._is_promised(request):
+            if not self._is_within_window(request):
                 return
-            if rng.random() < plan.twice:
+            if rng.random() < plan.send_concurrently:
                 async with asyncio.TaskGroup() as together:
-                    for _ in range(plan.copies):
-                        together.create_task(self._try(request, rng))
+                    for _ in range(plan.concurrent_calls):
+                        together.create_task(self._call(request, rng))
                 call = None
             else:
-                call = await self._try(request, rng)
+                call = await self._call(request, rng)
             is_final = call is not None and call.outcome is not None
             if is_final and not call.outcome.is_retryable and rng.random() >= plan.replay:  # type: ignore[union-attr]
                 return
             await asyncio.sleep(plan.pause_s * rng.random())
 
-    async def _try(self, request: CallerRequest, rng: Random) -> RecordedCall | None:
+    async def _call(self, request: CallerRequest, rng: Random) -> RecordedCall | None:
         """Make one call. Return None if the caller did not receive the response."""
         plan = self._plan
         replica = rng.choice(self._replicas)
         cancel_at = rng.randint(1, plan.cancel_at_max) if plan.cancel_at_max else 0
-        patience_s = plan.patience_s * rng.random() if rng.random() < plan.cancel else None
+        cancel_after_s = plan.cancel_after_s * rng.random() if rng.random() < plan.cancel else None
         try:
-            async with asyncio.timeout(patience_s):
+            async with asyncio.timeout(cancel_after_s):
                 call = await replica.call(
-                    request, cancel_at=cancel_at, is_promised=lambda: self._is_promised(request)
+                    request,
+                    cancel_at=cancel_at,
+                    is_within_window=lambda: self._is_within_window(request),
                 )
         except (TimeoutError, ReplicaDownError):
             return None
-        if rng.random() < plan.unheard:
-            self._history.note(replica.name, "caller.unheard", call=call.number)
+        if rng.random() < plan.lose_response:
+            self._history.record(replica.name, "caller.lost_response", call=call.number)
             return None
         return call
 
-    def _is_promised(self, request: CallerRequest) -> bool:
+    def _is_within_window(self, request: CallerRequest) -> bool:
         """A call begun now ends within the time that the request's key was promised.
 
         A key used for another request too is remembered from its first use on, and no longer.
@@ -190,40 +198,42 @@ class SimulatedRun:
         promised_s = max(policy.window_s, policy.scan_horizon_s or 0.0)
         return sim_loop().time() + policy.deadline_s < min(filter(None, uses)) + promised_s
 
-    async def _look(self, rng: Random) -> None:
+    async def _read_balance(self, rng: Random) -> None:
         replica, key = rng.choice(self._replicas), rng.choice(self._keys)
         began_at = sim_loop().time()
-        seen = await replica.look(key)
+        seen = await replica.read_balance(key)
         if seen is not None:
-            self._history.looks.append(
-                PlainRead(key, replica.name, began_at, sim_loop().time(), seen.state, seen.version)
+            self._history.reads.append(
+                BalanceRead(
+                    key, replica.name, began_at, sim_loop().time(), seen.state, seen.version
+                )
             )
 
-    async def _disturb(self) -> None:
+    async def _inject_faults(self) -> None:
         plan, rng = self._plan, self._rng
-        if not plan.disturb_every_s:
+        if not plan.fault_interval_s:
             return
         async with asyncio.TaskGroup() as restarts:
-            while not await self._is_over_within(rng.expovariate(1 / plan.disturb_every_s)):
-                kind = rng.choice(plan.disturbances)
+            while not await self._is_over_within(rng.expovariate(1 / plan.fault_interval_s)):
+                kind = rng.choice(plan.host_faults)
                 if kind == "restart_replica":
                     restarts.create_task(rng.choice(self._replicas).restart(plan.pause_s))
                 else:
-                    self._disturb_once(kind, rng)
+                    self._inject_fault(kind, rng)
 
     async def _is_over_within(self, seconds: float) -> bool:
         await asyncio.wait((self._over,), timeout=seconds)
         return self._over.done()
 
-    def _disturb_once(self, kind: str, rng: Random) -> None:
+    def _inject_fault(self, kind: str, rng: Random) -> None:
         hosts = [HOST, *(replica.name for replica in self._replicas)]
         host = rng.choice(hosts)
         if kind not in _RECORDED_LATER:
-            self._history.note(HOST if kind == "slow_flush" else host, f"disturb.{kind}")
+            self._history.record(HOST if kind == "slow_flush" else host, f"fault.{kind}")
         match kind:
             case "wall_step":
                 step_ms = rng.choice((1_000, 60_000, 86_400_000)) * rng.choice((-1, 1))
-                if host == HOST and self._plan.is_mortal:
+                if host == HOST and self._plan.can_crash:
                     # The stated limit of the window: it is counted in server time, so a server that
                     # starts again with its clock put forward makes every key look older by that.
                     step_ms = -abs(step_ms)
@@ -237,15 +247,15 @@ class SimulatedRun:
             case "crash_server":
                 self._server.crash()
             case "pause_host":
-                span_s = self._plan.pauses_s * rng.random()
+                span_s = self._plan.host_pause_s * rng.random()
                 sim_loop().pause(host)
                 sim_loop().call_later(span_s, self._resume, host)
             case _:
-                self._server.set_flaw(Flaw(kind))
+                self._server.inject_commit_fault(CommitFault(kind))
 
     def _resume(self, host: str) -> None:
         sim_loop().resume(host)
-        self._history.note(host, "host.resumed")
+        self._history.record(host, "host.resumed")
 
     def _fail_flush(self) -> None:
         if self._server.gate is not None:
@@ -259,29 +269,29 @@ class SimulatedRun:
 
     async def _run_without_faults(self) -> None:
         sim_loop().stop_faults()
-        self._server.clear_flaws()
-        await self._server.be_up()
-        self._history.note("simulator", "faults.ended")
+        self._server.clear_faults()
+        await self._server.wait_until_up()
+        self._history.record("simulator", "faults.ended")
         for replica in self._replicas:
-            await replica.settle()
+            await replica.drain_duplicates()
         await self._retry_all_requests()
         await asyncio.sleep(_LATE_S)
         if self._plan.policy.scan_horizon_s is not None:
             # Most windows are over now; the log still knows.
-            await self._retry_all_requests(is_last=True)
-        await self._rng.choice(self._replicas).call(self._newest_request(), is_last=True)
+            await self._retry_all_requests(is_after_faults=True)
+        await self._rng.choice(self._replicas).call(self._create_request(), is_after_faults=True)
         for replica in self._replicas:
             for key in self._keys:
                 began_at = sim_loop().time()
-                seen = await replica.look(key)
+                seen = await replica.read_balance(key)
                 assert seen is not None, "a read failed on a network without faults"
-                self._history.looks.append(
-                    PlainRead(
+                self._history.reads.append(
+                    BalanceRead(
                         key, replica.name, began_at, sim_loop().time(), seen.state, seen.version
                     )
                 )
 
-    def _newest_request(self) -> CallerRequest:
+    def _create_request(self) -> CallerRequest:
         """A new one: whatever happened, the log goes on."""
         number = len(self._history.requests) + 1
         order = Deposit(self._rng.choice(self._plan.accounts), 1)
@@ -289,14 +299,16 @@ class SimulatedRun:
         self._history.requests.append(request)
         return request
 
-    async def _retry_all_requests(self, *, is_last: bool = False) -> None:
+    async def _retry_all_requests(self, *, is_after_faults: bool = False) -> None:
         """Retry every request whose response is still guaranteed, on any replica."""
         for requests in self._plan.callers:
             for request in requests:
-                if request.began_at and self._is_promised(request):
-                    await self._rng.choice(self._replicas).call(request, is_last=is_last)
+                if request.began_at and self._is_within_window(request):
+                    await self._rng.choice(self._replicas).call(
+                        request, is_after_faults=is_after_faults
+                    )
 
-    async def _read_log(self) -> Truth:
+    async def _read_log(self) -> FinalLog:
         """What is on the disk, read by a new engine."""
         engine = await self._disk.open(clock=sim_loop().clock("auditor"), on_event=ignore_event)
         try:
@@ -304,16 +316,16 @@ class SimulatedRun:
         finally:
             await engine.close()
 
-    async def _read(self, log: EmbeddedLog) -> Truth:
-        truth = Truth()
+    async def _read(self, log: EmbeddedLog) -> FinalLog:
+        final_log = FinalLog()
         for key in self._keys:
-            truth.batches[key] = await _every_batch(log, key)
+            final_log.batches[key] = await _every_batch(log, key)
         after = 0
         while True:
             page = await log.feed(FeedRead(after))
-            truth.feed += page.entries
+            final_log.feed += page.entries
             if page.is_at_end:
-                return truth
+                return final_log
             after = page.next_after
 
 

@@ -34,7 +34,7 @@ class Tally:
             self.failure = report
 
 
-def watched(reports: Iterable[RunReport], total: int, marks: int) -> Iterator[RunReport]:
+def show_progress(reports: Iterable[RunReport], total: int, marks: int) -> Iterator[RunReport]:
     """Show a bar on standard error, if that is a terminal. ``marks``: how many situations there are."""
     from rich.console import Console
     from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn

@@ -11,38 +11,38 @@ from landed.log import CommandRejected, Done
 from landed.log.ids import AggregateKey
 from tests.simulation.fleet.history import History, TimelineEntry
 
-_TOO_FINE: Final = frozenset({"net.landed", "loop.ended"})
+_ALWAYS_HIDDEN: Final = frozenset({"net.landed", "loop.ended"})
 """Entries that a reader does not need: every segment that arrives, and ends that are recorded twice."""
-_ASIDE: Final = frozenset(
+_HIDDEN_IN_EXCERPT: Final = frozenset(
     {
         "loop.ended",
         "loop.owner_checked",
         "pool.dialled",
         "pool.discarded",
-        "engine.took",
+        "engine.received",
         "log.details",
     }
 )
 """Entries that repeat another, or that connections produce all the time."""
 
 
-_IN_WORDS: Final = {
+_TEMPLATES: Final = {
     "net.lost_before": "bytes are lost on their way to {to}",
     "net.lost_after": "the response of {to} is lost",
     "net.reset": "the connection to {to} is reset after {after} bytes",
     "net.half_closed": "the stream to {to} ends after {after} bytes",
     "net.refused": "a connection to {to} is refused",
     "net.unanswered": "a connection attempt to {to} hangs",
-    "disturb.wall_step": "the wall clock steps",
-    "disturb.reset_host": "every connection is reset",
-    "disturb.slow_flush": "flushes change their pace",
-    "disturb.pause_host": "the host stops",
+    "fault.wall_step": "the wall clock steps",
+    "fault.reset_host": "every connection is reset",
+    "fault.slow_flush": "flushes change their pace",
+    "fault.pause_host": "the host stops",
     "engine.busy": "has no room for a write: {parts}",
-    "engine.doubtful": "reports a committed write as unknown",
+    "engine.reported_unknown": "reports a committed write as unknown",
     "host.resumed": "the host resumes",
     "disk.full": "the disk is full",
-    "disk.doubt_lost": "an I/O error at COMMIT; nothing is stored",
-    "disk.doubt_kept": "an I/O error at COMMIT; it is stored all the same",
+    "disk.unknown_lost": "an I/O error at COMMIT; nothing is stored",
+    "disk.unknown_stored": "an I/O error at COMMIT; it is stored all the same",
     "disk.crash_before": "the machine dies before the flush",
     "disk.crash_torn": "the machine dies within the flush",
     "disk.crash_after": "the machine dies after the flush",
@@ -54,8 +54,8 @@ _IN_WORDS: Final = {
     "writer.flush_failed": "a flush failed: {error}",
     "writer.trim": "trims {keys} to begin at version {keep_from}",
     "writer.delete": "deletes {keys}",
-    "writer.answered": "receives {answer}",
-    "caller.unheard": "the caller does not receive the response",
+    "writer.responded": "receives {response}",
+    "caller.lost_response": "the caller does not receive the response",
     "pool.dialled": "connects to {node}",
     "pool.dial_failed": "a connection attempt failed: {error}",
     "pool.discarded": "drops a connection: {reason}",
@@ -68,61 +68,63 @@ def format_timeline(history: History, *, last: int | None = None) -> list[str]:
     """Return the timeline, one line per entry. ``last`` limits it to the last relevant entries."""
     names = history.names
     began = history.entries[0].at if history.entries else 0.0
-    left_out = _TOO_FINE if last is None else _TOO_FINE | _ASIDE
+    left_out = _ALWAYS_HIDDEN if last is None else _ALWAYS_HIDDEN | _HIDDEN_IN_EXCERPT
     lines = [
-        f"{entry.at - began:10.4f}s  {entry.host:<10} {sentence(entry, names)}"
+        f"{entry.at - began:10.4f}s  {entry.host:<10} {_format_entry(entry, names)}"
         for entry in history.entries
-        if entry.what not in left_out
+        if entry.name not in left_out
     ]
     return lines if last is None else lines[-last:]
 
 
-def record_log(history: History) -> list[str]:
+def format_final_log(history: History) -> list[str]:
     """What the log held at the end, one line a batch."""
     return [
         f"{history.names[key]} version {batch.version}: sequence {event.client_seq}, "
         f"event id {str(event.event_id)[:8]}, {event.value.decode(errors='backslashreplace')}, "
         + ("the fleet's" if batch.client_id == history.service else "another service's")
-        for key, batches in history.truth.batches.items()
+        for key, batches in history.final_log.batches.items()
         for batch in batches
         for event in batch.events
     ]
 
 
-def sentence(entry: TimelineEntry, names: Mapping[AggregateKey, str]) -> str:
+def _format_entry(entry: TimelineEntry, names: Mapping[AggregateKey, str]) -> str:
     fields = dict(entry.fields)
     call = fields.pop("call", None)
-    who = f"call {call}: " if call else ""
-    match entry.what:
+    prefix = f"call {call}: " if call else ""
+    match entry.name:
         case "call.began":
             order = _describe(fields["order"], names)
-            return f"{who}begins, request {fields['request']}: {order}"
+            return f"{prefix}begins, request {fields['request']}: {order}"
         case "call.ended":
-            return f"{who}ends: {_outcome(fields['outcome'])}"
+            return f"{prefix}ends: {_outcome(fields['outcome'])}"
         case "log.write":
-            return f"{who}writes {_parts(fields['parts'], names)}"
-        case "log.again":
-            return f"{who}{fields['why']}: writes again {_parts(fields['parts'], names)}"
-        case "engine.took":
+            return f"{prefix}writes {_parts(fields['parts'], names)}"
+        case "log.duplicated":
+            return f"{prefix}{fields['reason']}: writes again {_parts(fields['parts'], names)}"
+        case "engine.received":
             return f"takes a write: {_parts(fields['parts'], names)}"
         case "log.wrote":
             detail = fields.get("detail")
-            return f"{who}write returned {fields['answer']}" + (f" ({detail})" if detail else "")
+            return f"{prefix}write returned {fields['response']}" + (
+                f" ({detail})" if detail else ""
+            )
         case "log.read" if "key" in fields:
             since, versions = fields["since"], fields["versions"]
-            return f"{who}reads {_describe(fields['key'], names)} from {since}: {versions}"
-        case "log.read" | "log.details" | "log.info" if "answer" in fields:
-            return f"{who}{entry.what.removeprefix('log.')} returned {fields['answer']}"
+            return f"{prefix}reads {_describe(fields['key'], names)} from {since}: {versions}"
+        case "log.read" | "log.details" | "log.info" if "response" in fields:
+            return f"{prefix}{entry.name.removeprefix('log.')} returned {fields['response']}"
         case "loop.backed_off":
             pause_ms = 1000 * float(str(fields["pause_s"]))
-            return f"{who}waits {pause_ms:.1f} ms, because: {fields['result']}"
-        case what if what in _IN_WORDS:
+            return f"{prefix}waits {pause_ms:.1f} ms, because: {fields['result']}"
+        case what if what in _TEMPLATES:
             reported = {name: _describe(value, names) for name, value in fields.items()}
-            return who + _IN_WORDS[what].format(**reported)
+            return prefix + _TEMPLATES[what].format(**reported)
         case _:
             pass
     rest = ", ".join(f"{name} {_describe(value, names)}" for name, value in fields.items())
-    return f"{who}{entry.what}" + (f" ({rest})" if rest else "")
+    return f"{prefix}{entry.name}" + (f" ({rest})" if rest else "")
 
 
 def _describe(value: object, names: Mapping[AggregateKey, str]) -> str:

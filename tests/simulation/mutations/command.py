@@ -7,7 +7,7 @@ from typing import Annotated
 
 import typer
 
-from tests.simulation.mutations.hunt import SEEDS_MAX, hunt_all
+from tests.simulation.mutations.search import SEEDS_MAX, find_failing_seeds
 from tests.simulation.mutations.table import MUTATIONS
 
 
@@ -21,7 +21,9 @@ def main(
     if unknown := set(names or ()) - set(known):
         raise typer.BadParameter(f"no such mutation: {', '.join(sorted(unknown))}")
     is_complete = True
-    for name, seed in hunt_all(names or known, range(seeds), jobs=jobs or os.cpu_count() or 1):
+    for name, seed in find_failing_seeds(
+        names or known, range(seeds), jobs=jobs or os.cpu_count() or 1
+    ):
         is_complete &= seed is not None
         typer.echo(f"{name}: UNCAUGHT in {seeds} runs" if seed is None else f'"{name}": {seed},')
     raise typer.Exit(0 if is_complete else 1)

@@ -5,7 +5,7 @@ import __future__
 
 import inspect
 import textwrap
-from collections.abc import Callable, Iterator, MutableMapping
+from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from typing import Any
@@ -19,7 +19,7 @@ class Swap:
         self._stack = stack
 
     @staticmethod
-    def sound(owner: Any, name: str) -> Any:
+    def original(owner: Any, name: str) -> Any:
         """What the product has there."""
         return getattr(owner, name)
 
@@ -37,13 +37,9 @@ class Swap:
         self._stack.callback(setattr, function, "__code__", function.__code__)
         function.__code__ = compiled[function.__code__.co_name]
 
-    def entry(self, table: MutableMapping[Any, Any], key: Any, new: Any) -> None:
-        """Replace one row of a table."""
-        self._stack.enter_context(patch.dict(table, {key: new}))
 
-
-Break = Callable[[Swap], None]
-Ground = Callable[[int], dict[str, str]]
+ApplyMutation = Callable[[Swap], None]
+Simulation = Callable[[int], dict[str, str]]
 """Simulates the run of a seed, and returns a message for each violated invariant."""
 
 
@@ -59,15 +55,15 @@ class Mutation:
     """What the broken code does instead, in one line."""
     caught_by: str
     """The invariant that must be broken by it."""
-    ground: Ground
+    simulation: Simulation
     """The runs in which it is hunted."""
-    breaks: Break
+    apply: ApplyMutation
 
     @contextmanager
-    def broken(self) -> Iterator[None]:
+    def applied(self) -> Iterator[None]:
         """Within the block the rule does not hold. In one thread of one process only."""
         with ExitStack() as stack:
-            self.breaks(Swap(stack))
+            self.apply(Swap(stack))
             yield
 
 
@@ -76,18 +72,18 @@ def mutation(
     rule: str,
     patch: str,
     caught_by: str,
-    ground: Ground,
-) -> Callable[[Break], Mutation]:
+    simulation: Simulation,
+) -> Callable[[ApplyMutation], Mutation]:
     """Make a mutation of the function that breaks the rule."""
 
-    def make(breaks: Break) -> Mutation:
+    def make(apply: ApplyMutation) -> Mutation:
         return Mutation(
-            name=breaks.__name__.replace("_", "-"),
+            name=apply.__name__.replace("_", "-"),
             rule=rule,
             patch=patch,
             caught_by=caught_by,
-            ground=ground,
-            breaks=breaks,
+            simulation=simulation,
+            apply=apply,
         )
 
     return make

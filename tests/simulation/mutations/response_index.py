@@ -5,15 +5,15 @@ from __future__ import annotations
 from functools import partial
 from typing import Any, Final
 
-from landed.log.commands import catch_up as catching_up
+from landed.log.commands import catch_up
 from landed.log.commands.models import RetryPolicy
 from landed.log.projections import base as fold
 from landed.log.projections.memory import MemoryProjection
-from tests.simulation.mutations.grounds import FLEET
 from tests.simulation.mutations.mutation import Mutation, Swap, mutation
+from tests.simulation.mutations.simulations import FLEET
 from tests.support.simulated.event_loop import sim_loop, this_host
 
-_rule: Final = partial(mutation, ground=FLEET)
+_rule: Final = partial(mutation, simulation=FLEET)
 _ONCE: Final = "a_request_commits_at_most_once"
 
 
@@ -25,10 +25,10 @@ _ONCE: Final = "a_request_commits_at_most_once"
 def index_not_queried(swap: Swap) -> None:
     view = MemoryProjection._view
 
-    def forgetful(self: Any, key: Any, event_id: Any, domain: Any) -> Any:
+    def mutated(self: Any, key: Any, event_id: Any, domain: Any) -> Any:
         return view(self, key, None, domain)
 
-    swap(MemoryProjection, "_view", forgetful)
+    swap(MemoryProjection, "_view", mutated)
 
 
 @_rule(
@@ -64,20 +64,20 @@ def fold_not_indexed(swap: Swap) -> None:
     patch="replicas share their cursors but not their results",
     caught_by=_ONCE,
 )
-def half_shared(swap: Swap) -> None:
+def cursors_shared_without_results(swap: Swap) -> None:
     init = MemoryProjection.__init__
 
     def sharing(self: Any, **rest: Any) -> None:
         init(self, **rest)
         loop = sim_loop()
-        shared = loop.__dict__.setdefault("half_shared", self._aggregates)
+        shared = loop.__dict__.setdefault("cursors_shared_without_results", self._aggregates)
         self._aggregates = shared
         self._own = {}
 
     view = MemoryProjection._view
     advance, record = MemoryProjection.advance, MemoryProjection.record
 
-    def of_mine(self: Any, key: Any, event_id: Any, domain: Any) -> Any:
+    def view_own_results(self: Any, key: Any, event_id: Any, domain: Any) -> Any:
         seen = view(self, key, event_id, domain)
         is_mine = event_id is not None and (key, event_id) in self._own
         return seen if is_mine else seen._replace(recorded=None)
@@ -96,7 +96,7 @@ def half_shared(swap: Swap) -> None:
         await record(self, steps)
 
     swap(MemoryProjection, "__init__", sharing)
-    swap(MemoryProjection, "_view", of_mine)
+    swap(MemoryProjection, "_view", view_own_results)
     swap(MemoryProjection, "advance", advancing)
     swap(MemoryProjection, "record", recording)
 
@@ -129,22 +129,22 @@ def window_cut_short(swap: Swap) -> None:
     caught_by=_ONCE,
 )
 def found_but_not_returned(swap: Swap) -> None:
-    fold_page = swap.sound(catching_up, "fold_page")
+    fold_page = swap.original(catch_up, "fold_page")
 
-    def untold(view: Any, batches: Any, **rest: Any) -> Any:
+    def mutated(view: Any, batches: Any, **rest: Any) -> Any:
         folded = fold_page(view, batches, **rest)
         if not isinstance(folded, fold.FoldedPage):
             return folded
         return folded._replace(view=folded.view._replace(recorded=view.recorded))
 
-    swap(catching_up, "fold_page", untold)
+    swap(catch_up, "fold_page", mutated)
 
 
-INDEX: Final[tuple[Mutation, ...]] = (
+RESPONSE_INDEX: Final[tuple[Mutation, ...]] = (
     index_not_queried,
     write_not_indexed,
     fold_not_indexed,
-    half_shared,
+    cursors_shared_without_results,
     age_by_wall_clock,
     window_cut_short,
     found_but_not_returned,

@@ -4,10 +4,15 @@ from __future__ import annotations
 
 from typing import Final
 
-from tests.simulation.mutations.log_rules import LAW
+from tests.simulation.mutations.log_rules import LOG_RULES
 from tests.simulation.mutations.mutation import Mutation
-from tests.simulation.mutations.response_index import INDEX
-from tests.simulation.mutations.webhooks_and_effects import HANDLING
-from tests.simulation.mutations.write_loop import LOOPS
+from tests.simulation.mutations.response_index import RESPONSE_INDEX
+from tests.simulation.mutations.webhooks_and_effects import WEBHOOKS_AND_EFFECTS
+from tests.simulation.mutations.write_loop import WRITE_LOOP
 
-MUTATIONS: Final[tuple[Mutation, ...]] = (*LOOPS, *INDEX, *LAW, *HANDLING)
+MUTATIONS: Final[tuple[Mutation, ...]] = (
+    *WRITE_LOOP,
+    *RESPONSE_INDEX,
+    *LOG_RULES,
+    *WEBHOOKS_AND_EFFECTS,
+)

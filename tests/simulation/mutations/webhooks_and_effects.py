@@ -41,17 +41,17 @@ from landed.worker.execution.non_atomic_caller import NonAtomicCaller
 from landed.worker.store import claims as queue
 from landed.worker.store import incidents, tasks
 from landed.worker.transaction import sessions
-from tests.simulation.mutations.grounds import SHOP
-from tests.simulation.mutations.mutation import Break, Mutation, Swap, mutation
+from tests.simulation.mutations.mutation import ApplyMutation, Mutation, Swap, mutation
+from tests.simulation.mutations.simulations import SHOP
 
-HANDLING: Final[list[Mutation]] = []
+WEBHOOKS_AND_EFFECTS: Final[list[Mutation]] = []
 
 
 def _rule(rule: str, patch: str, caught_by: str) -> Any:
-    def register(breaks: Break) -> Mutation:
-        describe = mutation(rule=rule, patch=patch, caught_by=caught_by, ground=SHOP)
-        HANDLING.append(describe(breaks))
-        return HANDLING[-1]
+    def register(apply: ApplyMutation) -> Mutation:
+        describe = mutation(rule=rule, patch=patch, caught_by=caught_by, simulation=SHOP)
+        WEBHOOKS_AND_EFFECTS.append(describe(apply))
+        return WEBHOOKS_AND_EFFECTS[-1]
 
     return register
 
@@ -107,7 +107,7 @@ def repeats_not_compared(swap: Swap) -> None:
 
 @_rule("An event of an unsupported type is quarantined", "it is ignored", _ENDS)
 def unsupported_is_ignored(swap: Swap) -> None:
-    classify = swap.sound(receipts, "classify")
+    classify = swap.original(receipts, "classify")
 
     def ignoring(*args: Any, **rest: Any) -> Any:
         found = classify(*args, **rest)
@@ -178,7 +178,7 @@ def lost_claims_not_counted(swap: Swap) -> None:
     "the cause becomes part of the key",
     _ONCE,
 )
-def effect_of_an_event(swap: Swap) -> None:
+def effect_key_includes_cause(swap: Swap) -> None:
     request = records.request
 
     def bound(db: Any, intent: Any, **rest: Any) -> Any:
@@ -197,7 +197,7 @@ def effect_of_an_event(swap: Swap) -> None:
     "only_committed_work_runs",
 )
 def wrong_tenant(swap: Swap) -> None:
-    activate = swap.sound(invocation, "activate_tenant")
+    activate = swap.original(invocation, "activate_tenant")
     swap(
         invocation, "activate_tenant", lambda tenants, tenant: activate(tenants, tenant and "other")
     )
@@ -207,11 +207,11 @@ def wrong_tenant(swap: Swap) -> None:
 def timeout_is_failure(swap: Swap) -> None:
     sent = AttemptRunner._send
 
-    async def certain(self: Any, *args: Any, **rest: Any) -> Any:
+    async def mutated(self: Any, *args: Any, **rest: Any) -> Any:
         outcome = await sent(self, *args, **rest)
         return NotExecuted() if isinstance(outcome, Ambiguous) else outcome
 
-    swap(AttemptRunner, "_send", certain)
+    swap(AttemptRunner, "_send", mutated)
 
 
 @_rule(
@@ -327,11 +327,11 @@ def successor_not_woken(swap: Swap) -> None:
 def delivered_without_proof(swap: Swap) -> None:
     attempt = Publisher._attempt
 
-    async def believing(self: Any, row: Any) -> Any:
+    async def mutated(self: Any, row: Any) -> Any:
         result, trace = await attempt(self, row)
         return Delivered({}) if getattr(result, "kind", None) == "failed" else result, trace
 
-    swap(Publisher, "_attempt", believing)
+    swap(Publisher, "_attempt", mutated)
 
 
 @_rule(
@@ -383,7 +383,7 @@ def pause_ignored(swap: Swap) -> None:
     "it always says that nothing is sent",
     "incident_is_true",
 )
-def incident_promises_rest(swap: Swap) -> None:
+def incident_denies_resend(swap: Swap) -> None:
     swap(incident_text, "_describe_next", lambda *args: " It is not sent again until you decide.")
 
 
@@ -551,12 +551,12 @@ def listed_status_is_unexpected(swap: Swap) -> None:
 
 
 @_rule("With checks_key_first, a refusal is final", "it stays unknown", "proven_refusal_is_final")
-def declaration_is_ignored(swap: Swap) -> None:
+def checks_key_first_ignored(swap: Swap) -> None:
     swap(outcomes, "_proves_key_unused", lambda attempt, code: False)
 
 
 @_rule("By default, a refused repeat stays unknown", "it is final", "outcome_is_true")
-def declaration_is_assumed(swap: Swap) -> None:
+def checks_key_first_assumed(swap: Swap) -> None:
     swap.edit(outcomes._proves_key_unused, "attempt.checks_key_first and ", "")
 
 

@@ -9,19 +9,17 @@ from uuid import UUID
 
 from landed._internal.errors import OutcomeUnknownError
 from landed.log.client.pool import Pool
-from landed.log.commands import catch_up as catching_up
-from landed.log.commands import loop, steps
-from landed.log.commands import steps as failures
+from landed.log.commands import catch_up, loop, steps
 from landed.log.commands.models import Reject, ServiceIdentity
 from landed.log.commands.steps import Execution
 from landed.log.commands.transitions import End, StepResult, choose_final_state
 from landed.log.ids import ClientId, EventId
 from landed.log.model import Read
-from tests.simulation.mutations.grounds import BESIDE, FLEET, GUARANTEED
 from tests.simulation.mutations.mutation import Mutation, Swap, mutation
+from tests.simulation.mutations.simulations import FLEET, FOREIGN_WRITER, GUARANTORS
 from tests.support.simulated.event_loop import sim_loop
 
-_rule: Final = partial(mutation, ground=FLEET)
+_rule: Final = partial(mutation, simulation=FLEET)
 
 
 @_rule(
@@ -47,13 +45,13 @@ def pool_sends_again(swap: Swap) -> None:
     caught_by="a_request_reported_not_applied_has_no_event",
 )
 def unknown_is_not_sent(swap: Swap) -> None:
-    after_write = swap.sound(failures, "classify_write_error")
+    after_write = swap.original(steps, "classify_write_error")
 
-    def folded(error: Any) -> StepResult:
-        saw = after_write(error)
-        return StepResult.NOT_SENT if saw is StepResult.UNKNOWN else saw
+    def mutated(error: Any) -> StepResult:
+        result = after_write(error)
+        return StepResult.NOT_SENT if result is StepResult.UNKNOWN else result
 
-    swap(failures, "classify_write_error", folded)
+    swap(steps, "classify_write_error", mutated)
 
 
 @_rule(
@@ -62,15 +60,15 @@ def unknown_is_not_sent(swap: Swap) -> None:
     caught_by="a_request_commits_at_most_once",
 )
 def fresh_sequence_after_unknown(swap: Swap) -> None:
-    recognise = steps._recognize_retry
+    recognize = steps._recognize_retry
 
-    def look_only_once(call: Any) -> StepResult:
-        return recognise(call) if call.attempts == 1 else StepResult.NO_HIT
+    def recognize_only_once(call: Any) -> StepResult:
+        return recognize(call) if call.attempts == 1 else StepResult.NO_HIT
 
     async def validate_nothing(call: Any) -> StepResult:
         return StepResult.DEAD if call.unknown_attempts else StepResult.CLEAR
 
-    swap(steps, "_recognize_retry", look_only_once)
+    swap(steps, "_recognize_retry", recognize_only_once)
     swap(steps, "evaluate_attempts", validate_nothing)
 
 
@@ -79,11 +77,11 @@ def fresh_sequence_after_unknown(swap: Swap) -> None:
     patch="'taken' is treated as this request's success",
     caught_by="every_success_is_in_the_log",
 )
-def taken_is_believed(swap: Swap) -> None:
-    async def believes(call: Any, attempt: Any, parts: Any) -> StepResult:
+def taken_counts_as_success(swap: Swap) -> None:
+    async def mutated(call: Any, attempt: Any, parts: Any) -> StepResult:
         return StepResult.OWN_EVENT
 
-    swap(steps, "_find_owners", believes)
+    swap(steps, "_find_owners", mutated)
 
 
 @_rule(
@@ -92,9 +90,9 @@ def taken_is_believed(swap: Swap) -> None:
     caught_by="key_reused_is_reported_only_for_reused_keys",
 )
 def other_id_counts_as_own(swap: Swap) -> None:
-    find_owner = swap.sound(steps, "find_owner")
+    find_owner = swap.original(steps, "find_owner")
 
-    async def trusting(read_page: Any, key: Any, **rest: Any) -> Any:
+    async def mutated(read_page: Any, key: Any, **rest: Any) -> Any:
         async def page(read: Any) -> Any:
             found = await read_page(read)
             mine = rest["event_id"]
@@ -108,17 +106,17 @@ def other_id_counts_as_own(swap: Swap) -> None:
 
         return await find_owner(page, key, **rest)
 
-    swap(steps, "find_owner", trusting)
+    swap(steps, "find_owner", mutated)
 
 
 @_rule(
     rule="The ownership read is scoped to the service's own client id",
     patch="events of all writers at that sequence are considered",
     caught_by="key_reused_is_reported_only_for_reused_keys",
-    ground=BESIDE,
+    simulation=FOREIGN_WRITER,
 )
-def ownership_of_anyone(swap: Swap) -> None:
-    find_owner = swap.sound(steps, "find_owner")
+def owner_lookup_unscoped(swap: Swap) -> None:
+    find_owner = swap.original(steps, "find_owner")
 
     async def unscoped(read_page: Any, key: Any, **rest: Any) -> Any:
         async def page(read: Any) -> Any:
@@ -138,13 +136,13 @@ def ownership_of_anyone(swap: Swap) -> None:
     caught_by="key_reused_is_reported_only_for_reused_keys",
 )
 def responses_of_any_client(swap: Swap) -> None:
-    fold_page = swap.sound(catching_up, "fold_page")
+    fold_page = swap.original(catch_up, "fold_page")
 
-    def undiscerning(view: Any, batches: Any, *, own_writes: Any, **rest: Any) -> Any:
+    def mutated(view: Any, batches: Any, *, own_writes: Any, **rest: Any) -> Any:
         taken = [batch._replace(client_id=own_writes.client_id) for batch in batches]
         return fold_page(view, taken, own_writes=own_writes, **rest)
 
-    swap(catching_up, "fold_page", undiscerning)
+    swap(catch_up, "fold_page", mutated)
 
 
 @_rule(
@@ -153,14 +151,14 @@ def responses_of_any_client(swap: Swap) -> None:
     caught_by="a_retry_gets_the_original_response",
 )
 def rules_before_recognition(swap: Swap) -> None:
-    recognise = steps._recognize_retry
+    recognize = steps._recognize_retry
 
-    def ruled(call: Any) -> StepResult:
+    def mutated(call: Any) -> StepResult:
         states = tuple(view.state for view in call.views)
-        is_refused = isinstance(call.command.decide(states), Reject)
-        return StepResult.NO_HIT if is_refused else recognise(call)
+        is_rejected = isinstance(call.command.decide(states), Reject)
+        return StepResult.NO_HIT if is_rejected else recognize(call)
 
-    swap(steps, "_recognize_retry", ruled)
+    swap(steps, "_recognize_retry", mutated)
 
 
 @_rule(
@@ -184,14 +182,14 @@ def writes_without_guard(swap: Swap) -> None:
     decide = steps.decide_write
 
     async def unguarded(call: Any) -> StepResult:
-        saw = await decide(call)
-        if saw is StepResult.ACCEPTED:
+        result = await decide(call)
+        if result is StepResult.ACCEPTED:
             parts = tuple(
                 part._replace(expected_version=None) if part.events else part
                 for part in call.write.parts
             )
             call.write = call.write._replace(parts=parts)
-        return saw
+        return result
 
     swap(steps, "decide_write", unguarded)
 
@@ -224,10 +222,10 @@ def decided_only_once(swap: Swap) -> None:
     caught_by="a_request_reported_not_applied_has_no_event",
 )
 def unknown_not_reported(swap: Swap) -> None:
-    def sure(obstacle: StepResult, *, is_outcome_unknown: bool) -> End:
+    def mutated(obstacle: StepResult, *, is_outcome_unknown: bool) -> End:
         return choose_final_state(obstacle, is_outcome_unknown=False)
 
-    swap(loop, "choose_final_state", sure)
+    swap(loop, "choose_final_state", mutated)
 
 
 @_rule(
@@ -235,7 +233,7 @@ def unknown_not_reported(swap: Swap) -> None:
     patch="every loop generates its own client id",
     caught_by="every_success_is_in_the_log",
 )
-def client_id_of_a_replica(swap: Swap) -> None:
+def client_id_per_replica(swap: Swap) -> None:
     def own(_client_id: Any, **_rest: Any) -> ServiceIdentity:
         number = sim_loop().stream(f"identity/{sim_loop().time()}").getrandbits(127) | 1
         return ServiceIdentity(ClientId(UUID(int=number)))
@@ -248,21 +246,21 @@ def client_id_of_a_replica(swap: Swap) -> None:
     patch="every call generates a new event id",
     caught_by="every_success_is_in_the_log",
 )
-def event_id_of_a_call(swap: Swap) -> None:
+def event_id_per_call(swap: Swap) -> None:
     init = Execution.__init__
 
-    def minting(self: Any, command: Any, *args: Any, **rest: Any) -> None:
+    def mutated(self: Any, command: Any, *args: Any, **rest: Any) -> None:
         number = sim_loop().stream(f"minted/{sim_loop().time()}").getrandbits(127) | 1
         init(self, replace(command, event_id=EventId(UUID(int=number))), *args, **rest)
 
-    swap(Execution, "__init__", minting)
+    swap(Execution, "__init__", mutated)
 
 
 @_rule(
     rule="A write expects the version of a target that it skips",
     patch="parts without events are left out of the write",
     caught_by="a_guarantor_covers_the_withdrawal",
-    ground=GUARANTEED,
+    simulation=GUARANTORS,
 )
 def skipped_target_not_guarded(swap: Swap) -> None:
     write = Pool.write
@@ -274,20 +272,20 @@ def skipped_target_not_guarded(swap: Swap) -> None:
     swap(Pool, "write", unguarded)
 
 
-LOOPS: Final[tuple[Mutation, ...]] = (
+WRITE_LOOP: Final[tuple[Mutation, ...]] = (
     pool_sends_again,
     unknown_is_not_sent,
     fresh_sequence_after_unknown,
-    taken_is_believed,
+    taken_counts_as_success,
     other_id_counts_as_own,
-    ownership_of_anyone,
+    owner_lookup_unscoped,
     responses_of_any_client,
     rules_before_recognition,
     fingerprints_not_compared,
     writes_without_guard,
     decided_only_once,
     unknown_not_reported,
-    client_id_of_a_replica,
-    event_id_of_a_call,
+    client_id_per_replica,
+    event_id_per_call,
     skipped_target_not_guarded,
 )

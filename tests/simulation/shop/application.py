@@ -328,7 +328,7 @@ class Shop:
         if function.is_atomic:
             if fault == "commit":
                 yield db.commit()
-            self._world.strike(work, fault)
+            self._world.trigger_fault(work, fault)
             yield self.record(db, "ran", work, **details)
         # A replay runs a handler again for the same cause.
         cause: object = function.id, details.get("notice")
@@ -345,13 +345,13 @@ class Shop:
             for one in then:
                 with suppress(KeyEndedError):
                     yield from self._enqueue_part(one, (cause, part), work)
-            self._world.strike(work, fault)
+            self._world.trigger_fault(work, fault)
         if work.kind == "job":
             if fault == "long":
                 timeout_s = function.options.get("timeout", 3600)
                 working = self._world.take_long(work, LONG_TASK_S, timeout_s)
             else:
-                working = self._world.travel(_WORKING_S)
+                working = self._world.spend_time(_WORKING_S)
             yield working if self.is_async else self._machine.wait_for(working)
         yield from self._in_own_session(
             lambda own: (yield self.record(own, "ran", work, **details))
@@ -518,7 +518,7 @@ class Shop:
         def write(api: Any, item: str, *_: Any) -> Calls:
             work = _work(function.id, item)
             fault = self._world.begin(work)
-            self._world.strike(work, fault)
+            self._world.trigger_fault(work, fault)
             body = {
                 "work": work,
                 "is_long": fault == "long",
@@ -547,7 +547,7 @@ class Shop:
             response = yield send("GET", api, item)
             return NotFound() if response.status_code == 404 else Found(response.json())
 
-        def forbid(api: Any, item: str, *_: Any) -> Calls:
+        def write_tombstone(api: Any, item: str, *_: Any) -> Calls:
             response = yield send("PUT", api, item)
             return Tombstoned() if response.status_code == 404 else Found(response.json())
 
@@ -559,7 +559,7 @@ class Shop:
             final_after = timedelta(seconds=FINAL_AFTER_S) if function.lookup == "final" else None
             effect.lookup(final_after=final_after)(define("look_up", look_up))
         if function.has_tombstone:
-            effect.tombstone(define("forbid", forbid))
+            effect.tombstone(define("write_tombstone", write_tombstone))
 
 
 def _status(error: Exception) -> int | None:
@@ -570,7 +570,7 @@ def _is_sold_out(response: httpx.Response) -> bool:
     return b"sold_out" in response.content
 
 
-def moment(seconds: float) -> datetime:
+def from_timestamp(seconds: float) -> datetime:
     return datetime.fromtimestamp(seconds, UTC)
 
 

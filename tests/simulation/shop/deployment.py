@@ -104,7 +104,7 @@ class Deployment:
         try:
             await self.call(process, shop.landed.start())
         except ConfigurationError:
-            await self._bury(process)
+            await self._clean_up(process)
             raise
         process.worker = shop.landed.worker(grace=app.grace)
         process.worker.poll_s = POLL_S
@@ -126,7 +126,7 @@ class Deployment:
         self.live.remove(process)
         with suppress(Killed):
             await self.call(process, self._stop_worker(process))
-        await self._bury(process)
+        await self._clean_up(process)
 
     async def _stop_worker(self, process: Process) -> None:
         process.worker.stop()
@@ -136,9 +136,9 @@ class Deployment:
         for process in self.live:
             self.machine.kill(process.host)
         while self.live:
-            await self._bury(self.live.pop())
+            await self._clean_up(self.live.pop())
 
-    async def _bury(self, process: Process) -> None:
+    async def _clean_up(self, process: Process) -> None:
         machine, host = self.machine, process.host
         process.ended = self.history.record("ended", host=host.name, was_killed=host.is_dead)
         machine.kill(host)
@@ -149,7 +149,7 @@ class Deployment:
             await asyncio.sleep(0.01)
         process.shop.engine.dispose()
 
-    async def flow(self, seconds: float) -> None:
+    async def run_for(self, seconds: float) -> None:
         """Let the workers run, and replace each process that dies."""
         end_s = self.machine.now_s() + seconds
         while (left_s := end_s - self.machine.now_s()) > 1e-4:
@@ -158,7 +158,7 @@ class Deployment:
         # A step must not wait for the lock of a task with atomic=False, whose thread is about to start.
         while self.machine.is_busy and self._holds_locks:
             await asyncio.sleep(0.001)
-        self.world.catch_up()
+        self.world.deliver_late_requests()
         self.history.refresh()
 
     @property
@@ -171,7 +171,7 @@ class Deployment:
         for position, process in enumerate(self.live):
             if process.host.is_dead:
                 self.live.remove(process)
-                await self._bury(process)
+                await self._clean_up(process)
                 await self.restart(process.shop.app, position=position)
             elif process.running.done():
                 process.running.result()
@@ -188,17 +188,17 @@ class Deployment:
             for name in names:
                 self.machine.resume(name)
 
-    async def thaw(self) -> None:
+    async def wait_until_unfrozen(self) -> None:
         """Wait until no process is frozen."""
         while (left_s := self.machine.frozen_until_s - self.machine.now_s()) > 0:
-            await self.flow(left_s + _TICK_S)
+            await self.run_for(left_s + _TICK_S)
         await self._supervise()
 
     async def drain(self) -> None:
         """Wait until no transaction and no call to a provider is in progress."""
         for _ in range(int(_DRAIN_S / _TICK_S)):
-            await self.flow(_TICK_S)
-            await self.thaw()
+            await self.run_for(_TICK_S)
+            await self.wait_until_unfrozen()
             if not self.world.calls and not self.machine.is_busy:
                 return
 
@@ -206,7 +206,7 @@ class Deployment:
         await self.drain()
         self.machine.skip(seconds)
         self.skips_ended_s.append(self.machine.now_s())
-        await self.flow(0.5)
+        await self.run_for(0.5)
 
     async def run_command(
         self, *words: str, app: App | None = None, dies_at: int | None = None
@@ -240,4 +240,4 @@ class Deployment:
         try:
             return await self.call(process, asyncio.to_thread(run))
         finally:
-            await self._bury(process)
+            await self._clean_up(process)

@@ -492,11 +492,11 @@ class _Generator:
 
     def _bug(self) -> Iterator[Data]:
         id = self._pick(*self._ids("job", "handler", "done", "outbox", "effect") or ["e1"])
-        is_deadly = id[0] not in "et" and self._is_drawn(0.15)
+        kills_worker = id[0] not in "et" and self._is_drawn(0.15)
         if id[0] == "t":
             yield Fail(id, self._pick(*SINK_FAULTS, "hang"), self._pick(1, 1, 3))
             yield self._new(function=id)
-        elif is_deadly:
+        elif kills_worker:
             yield Fail(id, "kill", self._pick(1, 7))
         else:
             yield Fail(id, "raise", self._pick(1, 3, OUTAGE))
@@ -504,7 +504,7 @@ class _Generator:
             yield from self._deliver()
         else:
             yield self._new(function=id.replace("d", "e"))
-        if is_deadly:
+        if kills_worker:
             yield Wait(900, 7)
         elif self._is_drawn(0.4):
             yield self._pick(Wait(HOUR, 11), Wait(20))

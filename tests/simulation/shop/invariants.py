@@ -58,7 +58,7 @@ INVARIANTS: Final = {
     "no_internal_error": "Landed's own code raises no unexpected exception",
 }
 
-_PROMISES_REST: Final = re.compile(
+_PROMISES_NO_RETRY: Final = re.compile(
     "is not sent again|not retried automatically|Automatic retries have stopped|Nothing is sent"
 )
 _DENIES_EXECUTION: Final = re.compile(
@@ -657,7 +657,7 @@ class Oracle:
             executed = [f for f in self._find("executed", work) if f.number < fact.number]
             if executed and _DENIES_EXECUTION.search(fact.text):
                 yield f"{work} was executed, but: {fact.text}"
-            if not _PROMISES_REST.search(fact.text) or self._causes(work) > 1:
+            if not _PROMISES_NO_RETRY.search(fact.text) or self._causes(work) > 1:
                 continue
             for call in [f for f in self._find("called", work) if f.number > fact.number][:1]:
                 changes = [("retried", work), *((verb, None) for verb in ("deployed", "restored"))]
@@ -675,7 +675,7 @@ class Oracle:
 
     # --- Promptness
 
-    def is_disturbed(self, work: Work) -> bool:
+    def may_be_delayed(self, work: Work) -> bool:
         """Return whether a fault that was aimed at more than one item may delay some work."""
         function = self._deployment.app.get(work.function)
         if any(fact.was_killed for fact in self._find("ended")) or function is None:
@@ -697,7 +697,7 @@ class Oracle:
         """Return whether nothing may hold up work that is about to be enqueued without a delay."""
         if self._find("enqueued", work, with_lost=True) or self._find("restored"):
             return False
-        if self.is_disturbed(work) or len(self._deployment.live) > 1:
+        if self.may_be_delayed(work) or len(self._deployment.live) > 1:
             return False
         shop = self._deployment.live[0].shop
         if work.kind == "outbox":
@@ -853,9 +853,9 @@ class Oracle:
             and self._deployment.has_always_had(work.function, self._first("enqueued", work))
         ]
 
-    def _unanswered_calls(self) -> list[Work]:
+    def _unstarted_debounced_jobs(self) -> list[Work]:
         """Return the debounced jobs that have not begun since their last call."""
-        unanswered = []
+        unstarted = []
         for work in self._history.works("enqueued", "job"):
             last = self._find("enqueued", work)[-1]
             calls = self._find("called", work)
@@ -863,8 +863,8 @@ class Oracle:
             is_runnable = self._deployment.has_always_had(work.function, last)
             is_waiting = has_failed and calls[-1].number < last.number and not self._has_ended(work)
             if last.is_debounced and is_runnable and is_waiting:
-                unanswered.append(work)
-        return unanswered
+                unstarted.append(work)
+        return unstarted
 
     def is_waiting(self, incidents: Incidents) -> bool:
         """Return whether more time could still bring something that the model expects."""
@@ -873,7 +873,7 @@ class Oracle:
             or self._abandoned(incidents)
             or self._obsolete(incidents)
             or self._skipped(incidents)
-            or self._unanswered_calls()
+            or self._unstarted_debounced_jobs()
         )
 
     def next_due_s(self) -> float | None:
@@ -890,7 +890,7 @@ class Oracle:
 
     def check_recovery(self, incidents: Incidents) -> None:
         fail = self._history.fail
-        for work in self._unanswered_calls():
+        for work in self._unstarted_debounced_jobs():
             fail("failed_job_blocks_no_call", f"{work} has not begun since its last call")
         for work in self._stuck(incidents):
             state = "".join(f" and is {f.state}" for f in self._find("reported", work)[-1:])

@@ -20,17 +20,17 @@ from landed import ConfigurationError, LandedError
 from landed.testing import invariants as check_records
 from tests.simulation.shop import generator
 from tests.simulation.shop import scenario as steps
-from tests.simulation.shop.application import Calls, activate, arguments_of, moment
+from tests.simulation.shop.application import Calls, activate, arguments_of, from_timestamp
 from tests.simulation.shop.databases import Database
 from tests.simulation.shop.deployment import POLL_S, Deployment, Process, StuckError
 from tests.simulation.shop.history import Fact, History, Work
 from tests.simulation.shop.invariants import Oracle
 from tests.simulation.shop.machine import Killed, Machine
-from tests.simulation.shop.operating import FINAL_STATES, Operator
+from tests.simulation.shop.operator_actions import FINAL_STATES, Operator
 from tests.simulation.shop.scenario import TENANTS, App, Scenario
 from tests.simulation.shop.senders import SOURCE
 
-_FLOWING_MAX_S: Final = 60
+_UNSKIPPED_WAIT_MAX_S: Final = 60
 _PROMPT_S: Final = 15
 _RECOVERY_S: Final = (700, 700, 3600, generator.DAY, 700, 700, 700)
 """The pauses of a recovery. Each is longer than the longest delay between two attempts."""
@@ -110,8 +110,8 @@ class Run:
                     name = re.sub("(?<!^)([A-Z])", r"_\1", type(step).__name__).lower()
                     with suppress(Killed):
                         await getattr(self, f"_{name}")(step)
-                    await deployment.flow(0.3)
-                    await deployment.thaw()
+                    await deployment.run_for(0.3)
+                    await deployment.wait_until_unfrozen()
                 await self._finish()
             except StuckError:
                 pass
@@ -148,7 +148,7 @@ class Run:
         if step.deadline is not None and step.is_relative:
             options["deadline"] = timedelta(seconds=step.deadline)
         elif step.deadline is not None:
-            options["deadline"] = moment(history.now_s() + step.deadline)
+            options["deadline"] = from_timestamp(history.now_s() + step.deadline)
         replaced = step.replaces not in (None, step.item) and first._replace(item=step.replaces)
         if replaced:
             options["replaces"] = shop.key_of(replaced)
@@ -184,8 +184,8 @@ class Run:
     async def _expect_call(self, work: Work) -> None:
         started = self._history.record("expected", work)
         for _ in range(_PROMPT_S * 4):
-            await self._deployment.flow(0.25)
-            if self._history.find("called", work) or self._oracle.is_disturbed(work):
+            await self._deployment.run_for(0.25)
+            if self._history.find("called", work) or self._oracle.may_be_delayed(work):
                 return
         waited_s = self._history.now_s() - started.at_s
         self._history.fail("healthy_work_is_not_delayed", f"{work} waits after {waited_s:.0f} s")
@@ -256,7 +256,7 @@ class Run:
                     await asyncio.sleep(0.0001)
         for _ in range(_PROMPT_S):
             if senders.unread:
-                await self._deployment.flow(0.3)
+                await self._deployment.run_for(0.3)
 
     async def _send_webhook(self, process: Process, work: Work, flaw: str) -> None:
         history, senders, app = self._history, self._world.senders, process.shop.app
@@ -288,7 +288,7 @@ class Run:
         work = self._work("event", step.item, 0)
         await self._call(first, work, first.shop.route.post(step.item))
         await self._call(second, work, second.shop.route.post(step.item))
-        await deployment.flow(machine.outage_until_s - machine.now_s() + 1)
+        await deployment.run_for(machine.outage_until_s - machine.now_s() + 1)
         if not first.host.is_dead and not second.host.is_dead:
             retry = await self._call(second, work, second.shop.route.post(step.item))
             self._history.record(
@@ -305,12 +305,12 @@ class Run:
         self._world.faults.clear()
 
     async def _wait(self, step: steps.Wait) -> None:
-        if step.seconds <= _FLOWING_MAX_S:
-            await self._deployment.flow(step.seconds)
+        if step.seconds <= _UNSKIPPED_WAIT_MAX_S:
+            await self._deployment.run_for(step.seconds)
         else:
             for _ in range(step.hops):
                 await self._deployment.skip(step.seconds / step.hops)
-        await self._deployment.thaw()
+        await self._deployment.wait_until_unfrozen()
         await self._operator.incidents()
 
     async def _crash(self, step: steps.Crash) -> None:
@@ -328,7 +328,7 @@ class Run:
 
     async def _repair(self, step: steps.Repair) -> None:
         await self._operator.retry_all(step.function)
-        await self._deployment.flow(_PROMPT_S)
+        await self._deployment.run_for(_PROMPT_S)
         self._history.record("repaired", function=step.function)
 
     async def _operate(self, step: steps.Operate) -> None:
@@ -372,7 +372,7 @@ class Run:
 
         async def run_once(dies_at: int | None) -> tuple[int, Any]:
             if step.kind == "replay":
-                since = ("--since", moment(since_s).isoformat())
+                since = ("--since", from_timestamp(since_s).isoformat())
                 return await run_command("replay", SOURCE, *since, *options, dies_at=dies_at)
             with self._export() as file:
                 return await run_command("backfill", SOURCE, file, *options, dies_at=dies_at)
@@ -417,7 +417,7 @@ class Run:
         name = f"evt-i{step.item}" if step.is_event else f"i{step.item}"
         await self._deployment.drain()
         await self._operator.activity()  # while the names can be read
-        await self._deployment.thaw()
+        await self._deployment.wait_until_unfrozen()
         self._history.record("erased", item=step.item)
         with self._deployment.paused():
             code, output = await self._deployment.run_command("erase", name, "--names", "--yes")
@@ -511,7 +511,7 @@ class Run:
             await self._resume(steps.Resume())
         for _ in range(_PROMPT_S):
             if self._world.senders.unread:
-                await deployment.flow(1)
+                await deployment.run_for(1)
         incidents = await self._recover()
         oracle.check_recovery(incidents)
         oracle.check_ordinary_end(incidents)
@@ -538,7 +538,7 @@ class Run:
         deployment, oracle = self._deployment, self._oracle
         pauses = list(_RECOVERY_S)
         if is_brief:
-            await deployment.flow(1)
+            await deployment.run_for(1)
         else:
             await deployment.skip(pauses.pop(0))
         while True:
@@ -563,9 +563,9 @@ class Run:
 
     async def _check_idle(self) -> None:
         """Check that work which waits for an operator causes no writes of its own."""
-        await self._deployment.flow(1)
+        await self._deployment.run_for(1)
         before, calls = self._machine.writes, len(self._history.find("looked_up"))
-        await self._deployment.flow(POLL_S - 2)
+        await self._deployment.run_for(POLL_S - 2)
         count = self._machine.writes - before
         if count > 10 and calls == len(self._history.find("looked_up")):
             self._history.fail("waiting_costs_nothing", f"{count} writes in {POLL_S - 2} s")

@@ -59,7 +59,6 @@ _REFUSED_REPEATS: Final = {"dock": "sold_out", "mint": "duplicate", "till": "sol
 _DEDUPLICATING: Final = ("bank", "card", *_REFUSED_REPEATS)
 REPLAYING: Final = ("card", "till")
 SINK_FAULTS: Final = ("refuse", "lose", "hang", "crash")
-FUNCTION_FAULTS: Final = ("raise", "kill", "commit", "long")
 
 
 class _Request(NamedTuple):
@@ -97,24 +96,24 @@ class World:
         return self.faults[target].pop(0) if self.faults[target] else None
 
     def begin(self, work: Work, **details: Any) -> str | None:
-        """Record that a function was called, and return the fault that it must pass to ``strike``."""
+        """Record that a function was called, and return the fault that it must pass to ``trigger_fault``."""
         fault = self._next_fault(work.function)
         self._history.record("called", work, fault=fault, **details)
         return fault
 
-    def strike(self, work: Work, fault: str | None) -> None:
+    def trigger_fault(self, work: Work, fault: str | None) -> None:
         if fault == "kill":
             self._machine.die()
         if fault in ("raise", "commit"):
             raise KeyError(work.customer)  # errors quote personal data
 
-    async def travel(self, seconds: float) -> None:
+    async def spend_time(self, seconds: float) -> None:
         self.calls += 1
         try:
             await asyncio.sleep(seconds)
         finally:
             self.calls -= 1
-        self.catch_up()
+        self.deliver_late_requests()
 
     async def take_long(self, work: Work, seconds: float, timeout_s: float) -> None:
         """Spend time in a function or a request, and record whether that was cut off."""
@@ -123,7 +122,7 @@ class World:
             "began_long", work, is_overdue=seconds > timeout_s, host=host.name
         )
         try:
-            await self.travel(seconds)
+            await self.spend_time(seconds)
         finally:
             is_cut_off = self._history.now_s() < began.at_s + seconds - 0.001
             self._history.record("ended_long", work, began=began, is_cut_off=is_cut_off)
@@ -133,7 +132,7 @@ class World:
     async def respond(self, request: httpx.Request) -> httpx.Response:
         """Serve a write (``POST``), a lookup (``GET``) or a tombstone (``PUT``)."""
         self._machine.check_alive()
-        self.catch_up()
+        self.deliver_late_requests()
         if request.method == "POST":
             return await self._write(request)
         key, fault = request.url.path[1:], self._next_fault("lookups")
@@ -147,7 +146,7 @@ class World:
         )
         found = executed.body if executed and is_visible else None
         self._history.record("looked_up", work, found=found, fault=fault)
-        await self.travel(TRANSIT_S)
+        await self.spend_time(TRANSIT_S)
         if fault:
             raise httpx.ReadError(fault)
         return httpx.Response(404) if found is None else httpx.Response(200, json=found)
@@ -186,7 +185,7 @@ class World:
             self._machine.freeze(FREEZE_S)
         if body["is_long"]:
             await self.take_long(work, LONG_CALL_S, body["timeout_s"])
-        await self.travel(body["timeout_s"] + 1 if fault == "slow" else TRANSIT_S)
+        await self.spend_time(body["timeout_s"] + 1 if fault == "slow" else TRANSIT_S)
         if fault == "lose":
             raise httpx.ReadError(fault)
         headers = {"idempotent-replayed": "true"} if is_replay else {}
@@ -238,7 +237,7 @@ class World:
         self._responses[sent.key] = (at_s, 200, body)
         return 200, body
 
-    def catch_up(self) -> None:
+    def deliver_late_requests(self) -> None:
         """Process the late requests that have arrived by now."""
         while self._late and self._late[0].sent.at_s + LATE_S <= self._history.now_s():
             request = self._late.pop(0)
@@ -249,7 +248,7 @@ class World:
             if not has_keys or not known or at_s < known[0] + KEY_TTL_S:
                 self._execute(request, at_s)
 
-    def is_on_its_way(self, work: Work) -> bool:
+    def has_late_request(self, work: Work) -> bool:
         return any(request.sent.work == work for request in self._late)
 
     # --- The consumer of the outboxes
@@ -264,5 +263,5 @@ class World:
             self._history.record("consumed", work, id=id)
         if fault == "crash":
             self._machine.die()
-        await self.travel(TRANSIT_S)
+        await self.spend_time(TRANSIT_S)
         return NotDelivered(f"{fault} for {work.customer}") if fault else Delivered()

@@ -100,7 +100,7 @@ def draw_faults(rng: Random, slow_s: float) -> FaultSettings:
 # must be safe in both cases.
 
 OnDuplicate = Callable[[str], None]
-POOL_RESEND: Final = "an old pool"
+POOL_RESEND: Final = "resent by the pool"
 LATE_DUPLICATE: Final = "delivered twice"
 
 _DEFINITE: Final = (VersionConflictError, SequenceTakenError, SequenceInFlightError)

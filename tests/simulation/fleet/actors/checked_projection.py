@@ -19,31 +19,31 @@ class CheckedProjection(MemoryProjection[int]):
         self._history = history
 
     async def advance(self, step: Advance[int], /) -> bool:
-        before = self._kept_until([step.key])
-        is_taken = await super().advance(step)
+        before = self._expiry_times([step.key])
+        is_applied = await super().advance(step)
         self._compare(before, [step.key])
-        return is_taken
+        return is_applied
 
     async def record(self, steps: Sequence[Advance[int]], /) -> None:
         keys = [step.key for step in steps]
-        before = self._kept_until(keys)
+        before = self._expiry_times(keys)
         await super().record(steps)
         self._compare(before, keys)
 
-    def _kept_until(self, keys: Iterable[AggregateKey]) -> dict[tuple[AggregateKey, int], float]:
+    def _expiry_times(self, keys: Iterable[AggregateKey]) -> dict[tuple[AggregateKey, int], float]:
         return {
-            (key, event_id): kept.expires_at_ms
+            (key, event_id): result.expires_at_ms
             for key in keys
             if (aggregate := self._aggregates.get(key.packed)) is not None
-            for event_id, kept in aggregate.recorded_results.items()
+            for event_id, result in aggregate.recorded_results.items()
         }
 
     def _compare(
         self, before: dict[tuple[AggregateKey, int], float], keys: Iterable[AggregateKey]
     ) -> None:
-        for name, until in self._kept_until(keys).items():
+        for name, until in self._expiry_times(keys).items():
             if until < before.get(name, 0.0):
                 lost_ms = before[name] - until
-                self._history.broken.append(
+                self._history.violations.append(
                     f"a response of {name[0]} is stored {lost_ms:.0f} ms less"
                 )

@@ -18,14 +18,14 @@ from landed.log.client.pool import Pool
 from landed.log.errors import SequenceTakenError
 from landed.log.ids import AggregateKey, EventId
 from landed.log.model import ANY, Event, Read, ReadFilters, Write
-from tests.simulation.fleet.actors.recording import WatchedLog
-from tests.simulation.fleet.history import History, Shipped
+from tests.simulation.fleet.actors.recording import RecordingLog
+from tests.simulation.fleet.history import ForeignEvent, History
 from tests.simulation.fleet.plan import RunPlan
 from tests.support.simulated.event_loop import sim_loop
 
 CLIENT: Final = UUID("57ae9e50-0000-4000-8000-000000000002")
 HOST: Final = "foreign"
-_SENDINGS_MAX: Final = 8
+_ATTEMPTS_MAX: Final = 8
 _RESPONSE_TIMEOUT_S: Final = 1.0
 
 
@@ -37,8 +37,8 @@ async def run_foreign_writer(plan: RunPlan, history: History, address: str) -> N
     rng = sim_loop().stream("stranger")  # recorded seeds depend on this name
     key = account_key(rng.choice(plan.accounts))
     options = PoolOptions(addresses=(address,), busy_retries=plan.busy_retries)
-    pool = Pool(options, jitter=rng, on_event=history.noter(HOST))
-    log = WatchedLog(pool, history, HOST)
+    pool = Pool(options, jitter=rng, on_event=history.event_callback(HOST))
+    log = RecordingLog(pool, history, HOST)
     try:
         for number in range(1, rng.randint(2, 5)):
             await asyncio.sleep(plan.pause_s * rng.random())
@@ -54,13 +54,13 @@ async def run_foreign_writer(plan: RunPlan, history: History, address: str) -> N
                 event_id=event_id,
             )
             write = Write.to(key, [event], client_id=CLIENT, expected_version=ANY)
-            for _ in range(_SENDINGS_MAX):
+            for _ in range(_ATTEMPTS_MAX):
                 # A short timeout, so that it retries while the first request is still in flight.
-                is_in = await _send(
-                    log, write, key, event_id, patience_s=_RESPONSE_TIMEOUT_S * rng.random()
+                is_committed = await _send(
+                    log, write, key, event_id, timeout_s=_RESPONSE_TIMEOUT_S * rng.random()
                 )
-                if is_in:
-                    history.shipped.append(Shipped(key, number, event_id, cents))
+                if is_committed:
+                    history.foreign_events.append(ForeignEvent(key, number, event_id, cents))
                     break
                 await asyncio.sleep(plan.policy.backoff_first_s * rng.random())
             else:
@@ -70,20 +70,20 @@ async def run_foreign_writer(plan: RunPlan, history: History, address: str) -> N
 
 
 async def _send(
-    log: WatchedLog, write: Write, key: AggregateKey, event_id: EventId, *, patience_s: float
+    log: RecordingLog, write: Write, key: AggregateKey, event_id: EventId, *, timeout_s: float
 ) -> bool:
     """Send once. True if the event is known to be in the log."""
     try:
-        await log.write(write, timeout_s=max(patience_s, 0.001))
+        await log.write(write, timeout_s=max(timeout_s, 0.001))
     except SequenceTakenError:
-        return await _is_from_fleet(log, write, key, event_id)
+        return await _owns_sequence(log, write, key, event_id)
     except LandedError:
         return False
     return True
 
 
-async def _is_from_fleet(
-    log: WatchedLog, write: Write, key: AggregateKey, event_id: EventId
+async def _owns_sequence(
+    log: RecordingLog, write: Write, key: AggregateKey, event_id: EventId
 ) -> bool:
     """With one writer a taken number can only be its own; ask the log all the same."""
     seq = write.parts[0].events[0].client_seq

@@ -33,7 +33,7 @@ from landed.log.model import (
     Write,
 )
 from landed.log.model.requests import keys_of
-from tests.simulation.fleet.actors.recording import WatchedLog
+from tests.simulation.fleet.actors.recording import RecordingLog
 from tests.simulation.fleet.actors.server_restarts import ADDRESS, RestartingServer
 from tests.simulation.fleet.history import History, WriterOperation
 from tests.simulation.fleet.plan import RunPlan
@@ -45,18 +45,18 @@ CLIENTS: Final = (
     ClientId(UUID("9a2de4e2-0000-4000-8000-000000000002")),
 )
 _RESPONSE_TIMEOUT_S: Final = 2.0
-_LOOKS_ON: Final = 0.5
-_LOOKS: Final = 4
+_CONCURRENT_READ_RATE: Final = 0.5
+_CONCURRENT_READS: Final = 4
 _PARTS_MAX: Final = 3
 _EVENTS_MAX: Final = 3
-_OLD_NUMBERS: Final = 0.15
+_OLD_SEQUENCE_RATE: Final = 0.15
 _DETAILS: Final = 0.4
 _READS: Final = 0.9
 """A random number below the first requests details, below the second a page, and above it the feed."""
 _KINDS: Final = ("write", "write", "write", "again", "trim", "delete")
 
 
-class _Kept(NamedTuple):
+class _WriterState(NamedTuple):
     """What a random writer remembers of its aggregates."""
 
     seqs: dict[AggregateKey, int]
@@ -83,39 +83,43 @@ async def _run_writer(
 ) -> None:
     rng = sim_loop().stream(f"{HOST}/{number}")
     options = PoolOptions(addresses=(address,), busy_retries=plan.busy_retries)
-    pool = Pool(options, jitter=rng, on_event=history.noter(HOST))
-    log = WatchedLog(pool, history, HOST)
-    kept = _Kept({}, {}, [])
+    pool = Pool(options, jitter=rng, on_event=history.event_callback(HOST))
+    log = RecordingLog(pool, history, HOST)
+    state = _WriterState({}, {}, [])
     try:
         for _ in range(plan.operations_max):
             await asyncio.sleep(plan.pause_s * rng.random())
-            request = _draw_operation(plan.writer_keys, client_id, kept, rng)
+            request = _draw_operation(plan.writer_keys, client_id, state, rng)
             operation = WriterOperation(request)
             history.random_writes.append(operation)
             async with asyncio.TaskGroup() as both:
                 timeout_s = max(0.001, _RESPONSE_TIMEOUT_S * rng.random())
-                both.create_task(_run_operation(log, history, operation, kept, timeout_s))
-                if rng.random() < _LOOKS_ON:
-                    both.create_task(_look_on(pool, plan, keys_of(request), rng))
+                both.create_task(_run_operation(log, history, operation, state, timeout_s))
+                if rng.random() < _CONCURRENT_READ_RATE:
+                    both.create_task(_read_concurrently(pool, plan, keys_of(request), rng))
     finally:
         await pool.close()
 
 
 async def _run_operation(
-    log: WatchedLog, history: History, operation: WriterOperation, kept: _Kept, timeout_s: float
+    log: RecordingLog,
+    history: History,
+    operation: WriterOperation,
+    state: _WriterState,
+    timeout_s: float,
 ) -> None:
     if not isinstance(operation.request, Write):  # which the log notes
         names = " and ".join(history.names[key] for key in keys_of(operation.request))
         keep_from = operation.request.keep_from if isinstance(operation.request, Trim) else 0
         what = "writer.trim" if keep_from else "writer.delete"
-        history.note(HOST, what, keys=names, keep_from=keep_from)
+        history.record(HOST, what, keys=names, keep_from=keep_from)
     try:
         match operation.request:
             case Write() as write:
-                kept.writes.append(write)
-                landed = await log.write(write, timeout_s=timeout_s)
-                if landed.versions:
-                    kept.versions[write.parts[0].key] = landed.versions[0]
+                state.writes.append(write)
+                appended = await log.write(write, timeout_s=timeout_s)
+                if appended.versions:
+                    state.versions[write.parts[0].key] = appended.versions[0]
             case Trim() as trim:
                 await log.trim(trim, timeout_s=timeout_s)
             case Delete() as delete:
@@ -123,16 +127,18 @@ async def _run_operation(
     except LandedError as error:
         response = type(error).__name__.removesuffix("Error")
     else:
-        response, operation.is_reported = "done", True
+        response, operation.is_acknowledged = "done", True
     if not isinstance(operation.request, Write):
-        history.note(HOST, "writer.answered", answer=response)
+        history.record(HOST, "writer.responded", response=response)
 
 
-async def _look_on(pool: Pool, plan: RunPlan, busy: list[AggregateKey], rng: Random) -> None:
+async def _read_concurrently(
+    pool: Pool, plan: RunPlan, busy: list[AggregateKey], rng: Random
+) -> None:
     """Ask for something else and then for what is being changed: a small cache must hold both."""
     latest_s = plan.faults.latency_s[1] + plan.faults.executor_s[1]
     others = [key for key in (*plan.writer_keys, *plan.keys) if key not in busy]
-    for _ in range(_LOOKS):
+    for _ in range(_CONCURRENT_READS):
         for keys in (others, busy):
             await asyncio.sleep(latest_s * rng.random())
             if keys:
@@ -141,47 +147,55 @@ async def _look_on(pool: Pool, plan: RunPlan, busy: list[AggregateKey], rng: Ran
 
 
 def _draw_operation(
-    writer_keys: tuple[AggregateKey, ...], client_id: ClientId, kept: _Kept, rng: Random
+    writer_keys: tuple[AggregateKey, ...], client_id: ClientId, state: _WriterState, rng: Random
 ) -> Write | Trim | Delete:
     kind = rng.choice(_KINDS)
-    if kind == "again" and kept.writes:
-        write = rng.choice(kept.writes)
+    if kind == "again" and state.writes:
+        write = rng.choice(state.writes)
         # As a writer that has read the newest version. Otherwise it gets a conflict.
         return write._replace(
             parts=tuple([part._replace(expected_version=ANY) for part in write.parts])
         )
     key = rng.choice(writer_keys)
     if kind == "trim":
-        return Trim(key, rng.randint(1, kept.versions.get(key, 1) + 1), client_id)
+        return Trim(key, rng.randint(1, state.versions.get(key, 1) + 1), client_id)
     chosen = rng.sample(writer_keys, rng.randint(1, min(_PARTS_MAX, len(writer_keys))))
     if kind == "delete":
         parts = [
-            DeletePart(one, _guard(one, kept, rng), rng.random() < 0.9, rng.random() < 0.5)
+            DeletePart(
+                one, _draw_expected_version(one, state, rng), rng.random() < 0.9, rng.random() < 0.5
+            )
             for one in chosen[:2]
         ]
         return Delete(client_id, tuple(parts))
-    return Write(client_id, tuple([_draw_part(one, kept, rng) for one in chosen]))
+    return Write(client_id, tuple([_draw_part(one, state, rng) for one in chosen]))
 
 
-def _guard(key: AggregateKey, kept: _Kept, rng: Random) -> int | None:
-    return kept.versions.get(key, 0) if rng.random() < 0.2 else ANY
+def _draw_expected_version(key: AggregateKey, state: _WriterState, rng: Random) -> int | None:
+    return state.versions.get(key, 0) if rng.random() < 0.2 else ANY
 
 
-def _draw_part(key: AggregateKey, kept: _Kept, rng: Random) -> Part:
+def _draw_part(key: AggregateKey, state: _WriterState, rng: Random) -> Part:
     events = []
-    before = kept.seqs.get(key, 0)
+    before = state.seqs.get(key, 0)
     for _ in range(rng.randint(1, _EVENTS_MAX)):
-        seq = kept.seqs[key] = kept.seqs.get(key, 0) + rng.choice((1, 1, 2))
+        seq = state.seqs[key] = state.seqs.get(key, 0) + rng.choice((1, 1, 2))
         event_id = EventId(UUID(int=rng.getrandbits(127) | 1))
         events.append(Event.new(1, b"%d" % seq, client_seq=seq, event_id=event_id))
     rng.shuffle(events)
-    if before and rng.random() < _OLD_NUMBERS:
+    if before and rng.random() < _OLD_SEQUENCE_RATE:
         # Behind one that was not used before: the lowest of a batch is checked.
         seq = rng.randint(1, before)
         event_id = EventId(UUID(int=rng.getrandbits(127) | 1))
         events.append(Event.new(1, b"%d" % seq, client_seq=seq, event_id=event_id))
     is_enforced = rng.random() < 0.9
-    return Part(key, tuple(events), _guard(key, kept, rng), rng.random() < 0.95, is_enforced)
+    return Part(
+        key,
+        tuple(events),
+        _draw_expected_version(key, state, rng),
+        rng.random() < 0.95,
+        is_enforced,
+    )
 
 
 async def _keep_reading(
@@ -189,7 +203,9 @@ async def _keep_reading(
 ) -> None:
     """Read the writers' aggregates and accounts all the time, so that caches miss."""
     rng = sim_loop().stream("visitor")
-    pool = Pool(PoolOptions(addresses=(ADDRESS,)), jitter=rng, on_event=history.noter("reader"))
+    pool = Pool(
+        PoolOptions(addresses=(ADDRESS,)), jitter=rng, on_event=history.event_callback("reader")
+    )
     keys = (*plan.writer_keys, *plan.writer_keys, *plan.keys)
     after = 0
     try:

@@ -18,7 +18,7 @@ from landed.log.ids import AggregateKey
 from landed.log.projections.base import Projection
 from tests.simulation.fleet.actors.cancellation import CancelledAtStep
 from tests.simulation.fleet.actors.checked_projection import CheckedProjection
-from tests.simulation.fleet.actors.recording import CALL, WatchedLog
+from tests.simulation.fleet.actors.recording import CALL, RecordingLog
 from tests.simulation.fleet.actors.server_restarts import ADDRESS, RestartingServer
 from tests.simulation.fleet.actors.slow_projection import SlowProjection
 from tests.simulation.fleet.history import CallerRequest, History, RecordedCall
@@ -56,7 +56,7 @@ class SimulatedReplica:
 
     def _start(self) -> None:
         self._starts += 1
-        plan, on_event = self._plan, self._history.noter(self.name)
+        plan, on_event = self._plan, self._history.event_callback(self.name)
         rng = sim_loop().stream(f"{self.name}/{self._starts}")
         with on_host(self.name):
             options = PoolOptions(
@@ -66,15 +66,15 @@ class SimulatedReplica:
                 busy_retries=plan.busy_retries,
             )
             self._pool: Log = Pool(options, jitter=rng, on_event=on_event)
-        self._behind = DuplicatedWrites(
+        self._duplicates = DuplicatedWrites(
             rng, resend=plan.resend, copy=plan.copy, timeout_s=plan.policy.attempt_timeout_s
         )
         self._loop = SafeLoop(
-            WatchedLog(
+            RecordingLog(
                 self._pool,
                 self._history,
                 self.name,
-                behind=self._behind,
+                duplicates=self._duplicates,
                 open_directly=self._server.open_directly if plan.has_log_identity else None,
             ),
             identity=ServiceIdentity.from_config(self._history.service),
@@ -90,15 +90,19 @@ class SimulatedReplica:
         inner = self._shared or CheckedProjection(
             self._history, aggregates_max=plan.aggregates_max, clock=sim_loop().clock(self.name)
         )
-        return inner if plan.views == "own" else SlowProjection(inner, rng, way_s=plan.view_way_s)
+        return (
+            inner
+            if plan.projection_kind == "own"
+            else SlowProjection(inner, rng, latency_s=plan.projection_latency_s)
+        )
 
     async def call(
         self,
         request: CallerRequest,
         *,
-        is_last: bool = False,
+        is_after_faults: bool = False,
         cancel_at: int = 0,
-        is_promised: Callable[[], bool] = lambda: True,
+        is_within_window: Callable[[], bool] = lambda: True,
     ) -> RecordedCall:
         """Execute a request, and return the record of its outcome.
 
@@ -116,14 +120,14 @@ class SimulatedReplica:
         if self._is_down:
             raise ReplicaDownError
         history = self._history
-        call = history.begin(request, self.name, is_last=is_last)
-        history.note(
+        call = history.begin(request, self.name, is_after_faults=is_after_faults)
+        history.record(
             self.name, "call.began", call=call.number, request=request.number, order=request.order
         )
         with on_host(self.name):
             token = CALL.set(call)
             command = request.command()
-            execution = CancelledAtStep(self._taken_up(command, is_promised), cancel_at)
+            execution = CancelledAtStep(self._execute(command, is_within_window), cancel_at)
             task = asyncio.create_task(execution)
             CALL.reset(token)
         self._tasks[task] = None
@@ -137,20 +141,20 @@ class SimulatedReplica:
             self._tasks.pop(task, None)
             call.ended_at = history.now()
             call.outcome = None if task.cancelled() else task.result()
-            history.note(self.name, "call.ended", call=call.number, outcome=call.outcome)
+            history.record(self.name, "call.ended", call=call.number, outcome=call.outcome)
         return call
 
-    async def _taken_up(
-        self, command: Command[Any, Any], is_promised: Callable[[], bool]
+    async def _execute(
+        self, command: Command[Any, Any], is_within_window: Callable[[], bool]
     ) -> CommandOutcome[AccountResponse, int] | None:
-        if not is_promised():
+        if not is_within_window():
             return None
         call = CALL.get()
         assert call is not None
         call.deadline_at = self._history.now() + self._plan.policy.deadline_s
         return await self._loop.execute(command)
 
-    async def look(self, key: AggregateKey) -> StateAt[int] | None:
+    async def read_balance(self, key: AggregateKey) -> StateAt[int] | None:
         """Read one account; None if that failed."""
         if self._is_down:
             return None
@@ -163,12 +167,12 @@ class SimulatedReplica:
         if self._is_down:
             return
         self._is_down = True
-        self._history.note(self.name, "replica.killed")
+        self._history.record(self.name, "replica.killed")
         await self._stop()
         await asyncio.sleep(down_s)
         self._start()
         self._is_down = False
-        self._history.note(self.name, "replica.started")
+        self._history.record(self.name, "replica.started")
 
     async def _stop(self) -> None:
         tasks = list(self._tasks)
@@ -176,13 +180,13 @@ class SimulatedReplica:
             task.cancel()
         if tasks:
             await asyncio.wait(tasks)
-        await self._behind.cancel()
+        await self._duplicates.cancel()
         sim_loop().network.reset_host(self.name)
         await self._pool.close()
 
-    async def settle(self) -> None:
+    async def drain_duplicates(self) -> None:
         """Return once everything is delivered that was sent behind its back."""
-        await self._behind.drain()
+        await self._duplicates.drain()
 
     async def close(self) -> None:
         """End it in good order."""

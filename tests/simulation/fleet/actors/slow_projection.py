@@ -20,36 +20,36 @@ S = TypeVar("S")
 class SlowProjection(Projection[S]):
     """Another projection, with a way to it and a way back."""
 
-    def __init__(self, inner: Projection[S], rng: Random, *, way_s: float) -> None:
-        """``way_s``: the longest way, one way."""
+    def __init__(self, inner: Projection[S], rng: Random, *, latency_s: float) -> None:
+        """``latency_s``: the longest way, one way."""
         self._inner = inner
         self._rng = rng
-        self._way_s = way_s
+        self._latency_s = latency_s
 
-    async def _go(self) -> None:
-        await asyncio.sleep(self._way_s * self._rng.random())
+    async def _delay(self) -> None:
+        await asyncio.sleep(self._latency_s * self._rng.random())
 
     async def load(
         self, keys: Sequence[AggregateKey], event_id: EventId | None, domain: Domain[S], /
     ) -> tuple[View[S], ...]:
-        await self._go()
+        await self._delay()
         views = await self._inner.load(keys, event_id, domain)
-        await self._go()
+        await self._delay()
         return views
 
     async def advance(self, step: Advance[S], /) -> bool:
-        await self._go()
-        is_taken = await self._inner.advance(step)
-        await self._go()
-        return is_taken
+        await self._delay()
+        is_applied = await self._inner.advance(step)
+        await self._delay()
+        return is_applied
 
     async def record(self, steps: Sequence[Advance[S]], /) -> None:
-        await self._go()
+        await self._delay()
         await self._inner.record(steps)
-        await self._go()
+        await self._delay()
 
     async def raise_floor(self, key: AggregateKey, client_seq: int, /) -> None:
-        await self._go()
+        await self._delay()
         await self._inner.raise_floor(key, client_seq)
 
     async def bind_log(self, *, log_id: UUID, restore_epoch: int) -> None:

@@ -16,9 +16,9 @@ from tests.simulation.fleet.history import History
 
 _ALWAYS: Final = "any"
 
-_OF_ENTRIES: Final[dict[str, tuple[str, dict[object, str]]]] = {
+_ENTRY_MARKS: Final[dict[str, tuple[str, dict[object, str]]]] = {
     "log.wrote": (
-        "answer",
+        "response",
         {
             "OutcomeUnknown": "unknown outcome",
             "VersionConflict": "conflict (2003)",
@@ -26,7 +26,7 @@ _OF_ENTRIES: Final[dict[str, tuple[str, dict[object, str]]]] = {
             "SequenceInFlight": "in flight (2013)",
         },
     ),
-    "log.asked_owner": (
+    "log.read_owner": (
         "owner",
         {
             "own": "taken: by the own event",
@@ -41,8 +41,8 @@ _OF_ENTRIES: Final[dict[str, tuple[str, dict[object, str]]]] = {
     "net.half_closed": ("", {_ALWAYS: "half closed"}),
     "net.refused": ("", {_ALWAYS: "connection refused"}),
     "net.unanswered": ("", {_ALWAYS: "dial unanswered"}),
-    "disturb.wall_step": ("", {_ALWAYS: "wall clock stepped"}),
-    "disturb.reset_host": ("", {_ALWAYS: "every connection of a host reset"}),
+    "fault.wall_step": ("", {_ALWAYS: "wall clock stepped"}),
+    "fault.reset_host": ("", {_ALWAYS: "every connection of a host reset"}),
     "server.crashed": (
         "silent",
         {True: "server crashed, in silence", False: "server crashed, connections reset"},
@@ -50,23 +50,23 @@ _OF_ENTRIES: Final[dict[str, tuple[str, dict[object, str]]]] = {
     "server.started": ("", {_ALWAYS: "server started again on the same disk"}),
     "writer.stopped": ("", {_ALWAYS: "engine stopped after an unknown commit"}),
     "disk.full": ("", {_ALWAYS: "disk full"}),
-    "disk.doubt_lost": ("", {_ALWAYS: "I/O error at COMMIT, not stored"}),
-    "disk.doubt_kept": ("", {_ALWAYS: "I/O error at COMMIT, stored"}),
+    "disk.unknown_lost": ("", {_ALWAYS: "I/O error at COMMIT, not stored"}),
+    "disk.unknown_stored": ("", {_ALWAYS: "I/O error at COMMIT, stored"}),
     "disk.crash_before": ("", {_ALWAYS: "crash before a flush"}),
     "disk.crash_torn": ("", {_ALWAYS: "crash within a flush"}),
     "disk.crash_after": ("", {_ALWAYS: "crash after a flush"}),
-    "disturb.pause_host": ("", {_ALWAYS: "host stopped and continued"}),
-    "log.again": (
-        "why",
+    "fault.pause_host": ("", {_ALWAYS: "host stopped and continued"}),
+    "log.duplicated": (
+        "reason",
         {
-            "an old pool": "sent again behind the caller's back",
+            "resent by the pool": "sent again behind the caller's back",
             "delivered twice": "a write delivered twice",
         },
     ),
     "replica.killed": ("", {_ALWAYS: "replica restarted"}),
     "engine.busy": ("", {_ALWAYS: "server busy"}),
-    "engine.doubtful": ("", {_ALWAYS: "committed write reported as unknown"}),
-    "caller.unheard": ("", {_ALWAYS: "response not received"}),
+    "engine.reported_unknown": ("", {_ALWAYS: "committed write reported as unknown"}),
+    "caller.lost_response": ("", {_ALWAYS: "response not received"}),
 }
 """For the word of an entry: the field that decides, and the mark for each of its values."""
 
@@ -75,21 +75,21 @@ def marks_of(history: History) -> frozenset[str]:
     """Every mark a run reached."""
     marks = set()
     for entry in history.entries:
-        rule = _OF_ENTRIES.get(entry.what)
+        rule = _ENTRY_MARKS.get(entry.name)
         if rule is not None:
             field, by_value = rule
             mark = by_value.get(entry.fields[field] if field else _ALWAYS)
             if mark is not None:
                 marks.add(mark)
-        elif entry.what == "writer.committed" and entry.fields["changes"] != 1:
+        elif entry.name == "writer.committed" and entry.fields["changes"] != 1:
             marks.add("several changes in one flush")
-        elif entry.what == "log.read" and entry.fields.get("is_cut"):
+        elif entry.name == "log.read" and entry.fields.get("is_cut"):
             marks.add("a history read in several pages")
     marks.update(_outcome_mark(call.outcome) for call in history.calls)
-    marks.update(_of_calls(history))
-    marks.update(_of_evictions(history))
-    marks.update(_of_late_writes(history))
-    marks.update(_of_random_writes(history))
+    marks.update(_call_marks(history))
+    marks.update(_eviction_marks(history))
+    marks.update(_late_write_marks(history))
+    marks.update(_random_write_marks(history))
     return frozenset(marks)
 
 
@@ -101,8 +101,8 @@ def _outcome_mark(outcome: object) -> str:
     return f"outcome: {type(outcome).__name__}"
 
 
-def _of_calls(history: History) -> Iterator[str]:
-    is_original_elsewhere = is_twice = False
+def _call_marks(history: History) -> Iterator[str]:
+    is_original_elsewhere = is_concurrent = False
     for call in history.calls:
         others = [other for other in history.calls_of(call.request.event_id) if other is not call]
         if (
@@ -113,7 +113,7 @@ def _of_calls(history: History) -> Iterator[str]:
             is_original_elsewhere |= all(
                 other.replica != call.replica for other in others if other.writes
             )
-        is_twice |= any(
+        is_concurrent |= any(
             other.began_at < (call.ended_at or 0.0) and call.began_at < (other.ended_at or 0.0)
             for other in others
         )
@@ -121,17 +121,17 @@ def _of_calls(history: History) -> Iterator[str]:
         yield "a write that only checks one of its accounts"
     if is_original_elsewhere:
         yield "original response on the other replica"
-    if is_twice:
+    if is_concurrent:
         yield "two calls of one request at once"
 
 
-def _of_evictions(history: History) -> Iterator[str]:
+def _eviction_marks(history: History) -> Iterator[str]:
     """An account is folded from its beginning by a replica that had folded it before."""
     folded: dict[tuple[str, object], int] = {}
     for entry in history.entries:
-        if entry.what == "replica.killed":
+        if entry.name == "replica.killed":
             folded = {at: since for at, since in folded.items() if at[0] != entry.host}
-        elif entry.what == "log.read" and entry.fields.get("versions"):
+        elif entry.name == "log.read" and entry.fields.get("versions"):
             at = (entry.host, entry.fields["key"])
             since = entry.fields["since"]
             assert isinstance(since, int)
@@ -141,23 +141,23 @@ def _of_evictions(history: History) -> Iterator[str]:
             folded[at] = since
 
 
-def _of_late_writes(history: History) -> Iterator[str]:
+def _late_write_marks(history: History) -> Iterator[str]:
     """A write reaches the engine after its caller has given it up."""
     given_up: set[object] = set()
     for entry in history.entries:
-        if entry.what == "log.wrote" and entry.fields["answer"] == "OutcomeUnknown":
+        if entry.name == "log.wrote" and entry.fields["response"] == "OutcomeUnknown":
             given_up.add(entry.fields["parts"])
-        elif entry.what == "engine.took" and entry.fields["parts"] in given_up:
+        elif entry.name == "engine.received" and entry.fields["parts"] in given_up:
             yield "write arrives after it was given up"
             return
-        elif entry.what == "log.write":
+        elif entry.name == "log.write":
             given_up.discard(entry.fields["parts"])
 
 
-def _of_random_writes(history: History) -> Iterator[str]:
+def _random_write_marks(history: History) -> Iterator[str]:
     """What the fleet never does to its accounts."""
     generations: dict[object, int] = {}
-    for operation in history.truth.operations:
+    for operation in history.final_log.operations:
         if operation.kind is FeedKind.TRIMMED:
             yield "aggregate trimmed"
         elif operation.batch is None:
@@ -182,7 +182,7 @@ def _of_random_writes(history: History) -> Iterator[str]:
 ALL_MARKS: Final[tuple[str, ...]] = (
     *(
         mark
-        for _, by_value in _OF_ENTRIES.values()
+        for _, by_value in _ENTRY_MARKS.values()
         for mark in by_value.values()
         if mark != "taken: unwritten"  # needs a trim or a delete of an account, which no run has
     ),

@@ -12,7 +12,7 @@ from landed.log.ids import AggregateKey, ClientId
 from landed.log.model import Batch, Delete, Event, FeedKind, Write
 from tests.simulation.fleet.actors.foreign_writer import CLIENT
 from tests.simulation.fleet.disk.expected_log import LogChange
-from tests.simulation.fleet.disk.file_reader import as_filed
+from tests.simulation.fleet.disk.file_reader import to_row
 from tests.simulation.fleet.history import History
 
 # --- Do the log's own numbers go up without a gap?
@@ -20,7 +20,7 @@ from tests.simulation.fleet.history import History
 
 def versions_have_no_gap(history: History) -> Iterator[str]:
     """Versions and event_seq count from 1; a client's enforced sequences rise; stamps never fall."""
-    for key, batches in history.truth.batches.items():
+    for key, batches in history.final_log.batches.items():
         name = history.names[key]
         event_seq = 0
         last_ms = 0
@@ -50,7 +50,7 @@ def a_request_commits_at_most_once(history: History) -> Iterator[str]:
 
     Callers never call after the window they were promised, so no repetition is excused.
     """
-    for key, batches in history.truth.batches.items():
+    for key, batches in history.final_log.batches.items():
         versions: Counter[object] = Counter()
         for batch in batches:
             if batch.client_id == history.service:
@@ -72,7 +72,7 @@ def a_transfer_is_atomic(history: History) -> Iterator[str]:
         parts = [
             sum(
                 decode(event).other == other
-                for batch in history.landed(key, request.event_id)
+                for batch in history.batches_of(key, request.event_id)
                 for event in batch.events
             )
             for key, other in zip(
@@ -89,8 +89,8 @@ def a_transfer_is_atomic(history: History) -> Iterator[str]:
 def a_guarantor_covers_the_withdrawal(history: History) -> Iterator[str]:
     """In the order of the feed, a guarantor holds the amount at the moment of the withdrawal."""
     balances: Counter[AggregateKey] = Counter()
-    for entry in history.truth.feed:
-        if entry.batch is None or entry.key not in history.truth.batches:
+    for entry in history.final_log.feed:
+        if entry.batch is None or entry.key not in history.final_log.batches:
             continue
         for movement in map(decode, entry.batch.events):
             balances[entry.key] += movement.signed_cents
@@ -109,14 +109,16 @@ def a_guarantor_covers_the_withdrawal(history: History) -> Iterator[str]:
 def the_feed_agrees_with_the_log(history: History) -> Iterator[str]:
     """Positions rise, and the feed's batches of an account are its batches, in their order."""
     position = 0
-    reported: dict[AggregateKey, list[Batch | None]] = {key: [] for key in history.truth.batches}
-    for entry in history.truth.feed:
+    reported: dict[AggregateKey, list[Batch | None]] = {
+        key: [] for key in history.final_log.batches
+    }
+    for entry in history.final_log.feed:
         if entry.position <= position:
             yield f"feed position {entry.position} comes after {position}"
         position = entry.position
         if entry.key in reported:  # random writers trim and delete, and are checked entry by entry
             reported[entry.key].append(entry.batch)
-    for key, batches in history.truth.batches.items():
+    for key, batches in history.final_log.batches.items():
         if reported[key] != list(batches):
             yield f"the feed has {len(reported[key])} batches of {history.names[key]} that differ from the log"
 
@@ -129,12 +131,12 @@ def the_file_holds_acknowledged_writes(history: History) -> Iterator[str]:
 
     Of a run on a disk only.
     """
-    filed = history.truth.filed
-    if filed is None:
+    file_rows = history.final_log.file_rows
+    if file_rows is None:
         return
-    for key, batches in history.truth.batches.items():
-        rows = filed.get(key.packed, [])
-        if rows != [as_filed(batch) for batch in batches]:
+    for key, batches in history.final_log.batches.items():
+        rows = file_rows.get(key.packed, [])
+        if rows != [to_row(batch) for batch in batches]:
             yield (
                 f"the file holds versions {[row.version for row in rows]} of {history.names[key]}, "
                 f"and {[batch.version for batch in batches]} are shown, or their events differ"
@@ -144,7 +146,7 @@ def the_file_holds_acknowledged_writes(history: History) -> Iterator[str]:
         if done is None or done.source is ResponseSource.REBUILT:
             continue
         for key, version in zip(call.request.targets, done.versions, strict=False):
-            if all(row.version != version for row in filed.get(key.packed, [])):
+            if all(row.version != version for row in file_rows.get(key.packed, [])):
                 yield (
                     f"call {call.number} returned version {version} of {history.names[key]}, "
                     "which is not in the file"
@@ -160,15 +162,15 @@ def a_write_is_sent_at_most_once(history: History) -> Iterator[str]:
     What is sent again behind the fleet's back is counted as a sending; the fleet's pools are set not
     to wait out a busy node. So every arrival has a sending of its own.
     """
-    handed: Counter[object] = Counter()
+    sent: Counter[object] = Counter()
     for entry in history.entries:
         # Busy is a definite no, after which a pool may ask again.
-        if entry.what in {"log.write", "log.again", "engine.busy"}:
-            handed[entry.fields["parts"], entry.fields["event_id"]] += 1
-        elif entry.what == "engine.took":
+        if entry.name in {"log.write", "log.duplicated", "engine.busy"}:
+            sent[entry.fields["parts"], entry.fields["event_id"]] += 1
+        elif entry.name == "engine.received":
             write = (entry.fields["parts"], entry.fields["event_id"])
-            handed[write] -= 1
-            if handed[write] < 0:
+            sent[write] -= 1
+            if sent[write] < 0:
                 yield f"a write with event id {write[1]} reached the engine once too often"
 
 
@@ -177,19 +179,19 @@ def a_write_is_sent_at_most_once(history: History) -> Iterator[str]:
 
 def an_unguarded_write_commits_once(history: History) -> Iterator[str]:
     """Numbers that a writer keeps are enough to make it safe to retry."""
-    for key, batches in history.truth.batches.items():
-        landed = [
+    for key, batches in history.final_log.batches.items():
+        committed = [
             (event.client_seq, event.event_id)
             for batch in batches
             if batch.client_id == CLIENT
             for event in batch.events
         ]
-        numbers = [number for number, _ in landed]
+        numbers = [number for number, _ in committed]
         if numbers != sorted(set(numbers)):
             yield f"the foreign writer's numbers on {history.names[key]} are {numbers}"
-        for shipped in history.shipped:
-            if shipped.key == key and (shipped.client_seq, shipped.event_id) not in landed:
-                yield f"the foreign writer's event {shipped.client_seq} is not on {history.names[key]}"
+        for foreign in history.foreign_events:
+            if foreign.key == key and (foreign.client_seq, foreign.event_id) not in committed:
+                yield f"the foreign writer's event {foreign.client_seq} is not on {history.names[key]}"
 
 
 # --- Is every acknowledged write in the log, whole and once?
@@ -204,7 +206,7 @@ def acknowledged_random_writes_are_stored(history: History) -> Iterator[str]:
     What was trimmed or deleted since is there all the
     same, as an entry in the order of changes.
     """
-    operations = history.truth.operations
+    operations = history.final_log.operations
     counts = Counter(_part_of(operation) for operation in operations if operation.batch is not None)
     enforced: set[_Part] = set()
     for operation in history.random_writes:
@@ -215,24 +217,24 @@ def acknowledged_random_writes_are_stored(history: History) -> Iterator[str]:
         names = " and ".join(history.names[part.key] for part in write.parts)
         if len({bool(counts[part]) for part in parts}) > 1:
             yield f"a write on {names} landed on some of its parts and not on others"
-        if operation.is_reported and not all(counts[part] for part in parts):
+        if operation.is_acknowledged and not all(counts[part] for part in parts):
             yield f"a write on {names} was acknowledged and is not in the log"
         if any(part.enforce_sequence for part in write.parts):
             enforced.update(parts)
     for part in enforced:
         if counts[part] > 1:
             yield f"a write with an enforced sequence landed {counts[part]} times on {history.names[part[0]]}"
-    yield from _of_deletes(history)
+    yield from _check_deletes(history)
 
 
-def _of_deletes(history: History) -> Iterator[str]:
+def _check_deletes(history: History) -> Iterator[str]:
     ended = {
         operation.key
-        for operation in history.truth.operations
+        for operation in history.final_log.operations
         if operation.kind is FeedKind.DELETED
     }
     for operation in history.random_writes:
-        if operation.is_reported and isinstance(operation.request, Delete):
+        if operation.is_acknowledged and isinstance(operation.request, Delete):
             for part in operation.request.parts:
                 if part.key not in ended:
                     yield f"{history.names[part.key]} was reported as deleted, and no delete of it is in the log"

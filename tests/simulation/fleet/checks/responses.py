@@ -17,7 +17,7 @@ from tests.simulation.fleet.history import CallerRequest, History, RecordedCall
 
 def every_success_is_in_the_log(history: History) -> Iterator[str]:
     """A success speaks of an event that is there, is this order's, and adds up to the balance."""
-    balances = {key: balances_of(history, key) for key in history.truth.batches}
+    balances = {key: balances_of(history, key) for key in history.final_log.batches}
     for call in history.calls:
         done = call.done
         if done is None:
@@ -30,8 +30,8 @@ def every_success_is_in_the_log(history: History) -> Iterator[str]:
                 yield f"call {call.number} returned {seen} for its guarantor, which never held that"
         for key, response in zip(call.request.targets, done.results, strict=False):
             reported = f"call {call.number} returned version {response.aggregate_version} of {history.names[key]}"
-            landed = history.landed(key, call.request.event_id)
-            if not any(_is_of(call, key, batch.events) for batch in landed):
+            committed = history.batches_of(key, call.request.event_id)
+            if not any(_matches_order(call, key, batch.events) for batch in committed):
                 yield f"{reported}, but no event of request {call.request.number} is in the log"
                 continue
             known = balances[key]
@@ -42,27 +42,27 @@ def every_success_is_in_the_log(history: History) -> Iterator[str]:
                     f"{reported} with balance {response.balance_cents}, "
                     f"but it was {known[response.aggregate_version - 1]}"
                 )
-            elif response.aggregate_version < landed[0].version:
-                yield f"{reported}, which is older than the event at version {landed[0].version}"
+            elif response.aggregate_version < committed[0].version:
+                yield f"{reported}, which is older than the event at version {committed[0].version}"
             elif (
                 done.source is not ResponseSource.REBUILT
-                and response.aggregate_version != landed[0].version
+                and response.aggregate_version != committed[0].version
             ):
-                yield f"{reported}, but the event is at version {landed[0].version}"
+                yield f"{reported}, but the event is at version {committed[0].version}"
 
 
 def balances_of(history: History, key: AggregateKey) -> list[int]:
     """The balance after each version, from the log's bytes alone."""
     balance = 0
     balances = []
-    for batch in history.truth.batches[key]:
+    for batch in history.final_log.batches[key]:
         for event in batch.events:
             balance += decode(event).signed_cents
         balances.append(balance)
     return balances
 
 
-def _is_of(call: RecordedCall, key: AggregateKey, events: tuple[Event, ...]) -> bool:
+def _matches_order(call: RecordedCall, key: AggregateKey, events: tuple[Event, ...]) -> bool:
     return any(order_of(key.id, decode(event)) == call.request.order for event in events)
 
 
@@ -71,21 +71,21 @@ def _is_of(call: RecordedCall, key: AggregateKey, events: tuple[Event, ...]) -> 
 
 def balances_fold_from_the_log(history: History) -> Iterator[str]:
     """What a replica showed at a version is what the log adds up to there; never below zero."""
-    for key in history.truth.batches:
+    for key in history.final_log.batches:
         name = history.names[key]
         balances = balances_of(history, key)
         for version, balance in enumerate(balances, start=1):
             if balance < 0:
                 yield f"{name} is at {balance} cents at version {version}"
-        for look in history.looks:
-            if look.key != key:
+        for read in history.reads:
+            if read.key != key:
                 continue
-            if look.version > len(balances):
-                yield f"{look.replica} showed version {look.version} of {name}, which is not there"
-            elif look.balance_cents != (balances[look.version - 1] if look.version else 0):
+            if read.version > len(balances):
+                yield f"{read.replica} showed version {read.version} of {name}, which is not there"
+            elif read.balance_cents != (balances[read.version - 1] if read.version else 0):
                 yield (
-                    f"{look.replica} showed {look.balance_cents} at version {look.version} of "
-                    f"{name}, the log says {balances[look.version - 1]}"
+                    f"{read.replica} showed {read.balance_cents} at version {read.version} of "
+                    f"{name}, the log says {balances[read.version - 1]}"
                 )
 
 
@@ -102,10 +102,10 @@ def a_retry_gets_the_original_response(history: History) -> Iterator[str]:
     success: a committed withdrawal never gets "insufficient funds".
     """
     for request in history.requests:
-        yield from _of_one(history, request)
+        yield from _check_retries(history, request)
 
 
-def _of_one(history: History, request: CallerRequest) -> Iterator[str]:
+def _check_retries(history: History, request: CallerRequest) -> Iterator[str]:
     calls = [call for call in history.calls if call.request is request and call.outcome is not None]
     calls.sort(key=lambda call: call.ended_at or 0.0)
     original: RecordedCall | None = None
@@ -113,7 +113,7 @@ def _of_one(history: History, request: CallerRequest) -> Iterator[str]:
     for call in calls:
         if call.done is not None:
             succeeded = succeeded or call
-            if _is_excused(history, call):
+            if _is_rebuilt_after_window(history, call):
                 continue
             original = original or call
             assert original.done is not None
@@ -138,7 +138,7 @@ def _is_after(call: RecordedCall, earlier: RecordedCall) -> bool:
     return earlier.ended_at is not None and call.began_at >= earlier.ended_at
 
 
-def _is_excused(history: History, call: RecordedCall) -> bool:
+def _is_rebuilt_after_window(history: History, call: RecordedCall) -> bool:
     if call.done is None or call.done.source is not ResponseSource.REBUILT or call.ended_at is None:
         return False
     return call.ended_at > call.request.began_at + history.window_s
@@ -159,10 +159,10 @@ def a_request_reported_not_applied_has_no_event(history: History) -> Iterator[st
     """
     for event_id in {request.event_id: None for request in history.requests}:
         calls = history.calls_of(event_id)
-        if not all(_is_denied(call) for call in calls):
+        if not all(_is_reported_not_applied(call) for call in calls):
             continue
-        for key in history.truth.batches:
-            for batch in history.landed(key, event_id):
+        for key in history.final_log.batches:
+            for batch in history.batches_of(key, event_id):
                 yield (
                     f"all {len(calls)} calls of event id {event_id} returned 'not applied', but it "
                     f"is version {batch.version} of {history.names[key]}"
@@ -175,16 +175,16 @@ def a_call_reported_not_applied_did_not_commit(history: History) -> Iterator[str
     A write is known by its event id, expected versions and sequences. One that another call handed
     over as well, or that was sent again behind the caller's back, may be there on their account.
     """
-    denied: dict[object, RecordedCall] = {
-        call.number: call for call in history.calls if _is_denied(call)
+    not_applied: dict[object, RecordedCall] = {
+        call.number: call for call in history.calls if _is_reported_not_applied(call)
     }
     senders: defaultdict[_Sent, set[object]] = defaultdict(set)
     for entry in history.entries:
-        if entry.what in {"log.write", "log.again"}:
-            sender = entry.fields["call"] if entry.what == "log.write" else None
+        if entry.name in {"log.write", "log.duplicated"}:
+            sender = entry.fields["call"] if entry.name == "log.write" else None
             senders[entry.fields["event_id"], entry.fields["parts"]].add(sender)
     for (event_id, parts), calls in senders.items():
-        call = denied.get(next(iter(calls)))
+        call = not_applied.get(next(iter(calls)))
         if len(calls) > 1 or call is None:
             continue
         # The log does not show which version of a guarantor a write expected.
@@ -195,26 +195,26 @@ def a_call_reported_not_applied_did_not_commit(history: History) -> Iterator[str
         ):
             continue
         # Every part: another attempt may have shared one of them and differ in the next.
-        if all(_is_there(history, call, *part) for part in written):
+        if all(_is_committed(history, call, *part) for part in written):
             at = ", ".join(
                 f"of {history.names[key]} behind version {expected}" for key, expected, _ in parts
             )
             yield f"call {call.number} returned 'not applied', but its write is there: {at}"
 
 
-def _is_there(
+def _is_committed(
     history: History, call: RecordedCall, key: AggregateKey, expected: int | None, client_seq: int
 ) -> bool:
     """Not if another intent under the same key is there, because its conditions may be the same."""
     return any(
         expected in (None, batch.version - 1)
         and batch.events[0].client_seq == client_seq
-        and _is_of(call, key, batch.events)
-        for batch in history.landed(key, call.request.event_id)
+        and _matches_order(call, key, batch.events)
+        for batch in history.batches_of(key, call.request.event_id)
     )
 
 
-def _is_denied(call: RecordedCall) -> bool:
+def _is_reported_not_applied(call: RecordedCall) -> bool:
     """Whether a call without hidden resends was reported as not applied."""
     outcome = call.outcome
     return not call.is_resent and outcome is not None and outcome.applied is Applied.NOT_APPLIED
@@ -245,11 +245,13 @@ def expected_version_is_checked_before_sequence(history: History) -> Iterator[st
     writer with a stale view learns of a duplicate where it should learn of a conflict.
     """
     for entry in history.entries:
-        if entry.what != "log.wrote" or entry.fields["answer"] != "SequenceTaken":
+        if entry.name != "log.wrote" or entry.fields["response"] != "SequenceTaken":
             continue
         parts = entry.fields["parts"]
         assert isinstance(parts, tuple)
-        if any(expected is None or key not in history.truth.batches for key, expected, _ in parts):
+        if any(
+            expected is None or key not in history.final_log.batches for key, expected, _ in parts
+        ):
             continue
         if not any(0 < seq <= _highest(history, key, expected) for key, expected, seq in parts):
             yield f"call {entry.fields['call']} returned 'taken' for {parts}, whose expected version was stale"
@@ -260,7 +262,7 @@ def _highest(history: History, key: AggregateKey, version: int) -> int:
     return max(
         (
             event.client_seq
-            for batch in history.truth.batches.get(key, ())[:version]
+            for batch in history.final_log.batches.get(key, ())[:version]
             if batch.client_id == history.service
             for event in batch.events
         ),
@@ -273,16 +275,16 @@ def _highest(history: History, key: AggregateKey, version: int) -> int:
 
 def a_read_sees_acknowledged_writes(history: History) -> Iterator[str]:
     """A success is durable and readable: a later read, on any replica, shows its version."""
-    for look in history.looks:
+    for read in history.reads:
         for call in history.calls:
             done = call.done
-            if done is None or call.ended_at is None or call.ended_at > look.began_at:
+            if done is None or call.ended_at is None or call.ended_at > read.began_at:
                 continue
             for key, version in zip(call.request.targets, done.versions, strict=False):
-                if key == look.key and version > look.version:
+                if key == read.key and version > read.version:
                     yield (
                         f"call {call.number} returned version {version} of "
-                        f"{history.names[key]}; {look.replica} then showed {look.version}"
+                        f"{history.names[key]}; {read.replica} then showed {read.version}"
                     )
 
 
@@ -295,7 +297,7 @@ def every_request_completes_without_faults(history: History) -> Iterator[str]:
     Safety alone is easy: a log that rejects everything has it.
     """
     for call in history.calls:
-        if call.is_last and (call.outcome is None or call.outcome.is_retryable):
+        if call.is_after_faults and (call.outcome is None or call.outcome.is_retryable):
             yield (
                 f"call {call.number} asked for request {call.request.number} without faults and "
                 f"returned {call.outcome}"

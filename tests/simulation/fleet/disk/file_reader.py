@@ -23,7 +23,7 @@ _ENTRIES: Final = (
 )
 
 
-class Filed(NamedTuple):
+class BatchRow(NamedTuple):
     """One batch as stored in its row."""
 
     version: int
@@ -32,24 +32,24 @@ class Filed(NamedTuple):
     """Of each event its client_seq, its event_seq and its payload."""
 
 
-class File(NamedTuple):
+class FileContents(NamedTuple):
     """A closed log, in the order of its file."""
 
     operations: tuple[LogChange, ...]
 
-    def by_key(self) -> dict[bytes, list[Filed]]:
+    def by_key(self) -> dict[bytes, list[BatchRow]]:
         """Every batch, by the packed key of its aggregate."""
-        found: dict[bytes, list[Filed]] = {}
+        found: dict[bytes, list[BatchRow]] = {}
         for operation in self.operations:
             if operation.batch is not None:
-                found.setdefault(operation.key.packed, []).append(as_filed(operation.batch))
+                found.setdefault(operation.key.packed, []).append(to_row(operation.batch))
         return found
 
 
-def filed(path: Path) -> File:
+def read_file(path: Path) -> FileContents:
     """Read every entry of a closed log, as the comments of its tables say (``schema.py``)."""
     with closing(sqlite3.connect(f"file:{path}?mode=ro", uri=True)) as connection:
-        return File(tuple(_changes(connection)))
+        return FileContents(tuple(_changes(connection)))
 
 
 def find_inconsistencies(path: Path) -> list[str]:
@@ -66,7 +66,7 @@ def _changes(connection: sqlite3.Connection) -> Iterator[LogChange]:
     for position, key, kind, version, client, user, ms, body in connection.execute(_ENTRIES):
         batch = None
         if kind == FeedKind.WRITTEN:
-            events = tuple([_event(reported) for reported in msgpack.decode(body)])
+            events = tuple([_event(fields) for fields in msgpack.decode(body)])
             user_id = None if user is None else UserId(UUID(bytes=user))
             batch = Batch(version, ClientId(UUID(bytes=client)), user_id, ms, events)
         aggregate, generation = AggregateKey.from_packed(key), deletes[key] + 1
@@ -74,12 +74,12 @@ def _changes(connection: sqlite3.Connection) -> Iterator[LogChange]:
         deletes[key] += kind == FeedKind.DELETED
 
 
-def _event(reported: list[Any]) -> Event:
-    event_id = None if reported[2] is None else EventId(UUID(bytes=reported[2]))
-    return Event(reported[0], reported[1], event_id, *reported[3:])
+def _event(fields: list[Any]) -> Event:
+    event_id = None if fields[2] is None else EventId(UUID(bytes=fields[2]))
+    return Event(fields[0], fields[1], event_id, *fields[3:])
 
 
-def as_filed(batch: Batch) -> Filed:
+def to_row(batch: Batch) -> BatchRow:
     """The row that a batch should have."""
     events = tuple((event.client_seq, event.event_seq, event.value) for event in batch.events)
-    return Filed(batch.version, batch.client_id, events)
+    return BatchRow(batch.version, batch.client_id, events)

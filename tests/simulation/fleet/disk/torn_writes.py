@@ -9,7 +9,7 @@ from typing import Final, NamedTuple
 SECTOR_BYTES: Final = 512
 """What a disk writes whole or not at all; larger ones exist, smaller ones do not."""
 _WAL_HEADER_BYTES: Final = 32
-_TIDY: Final = 0.3
+_PREFIX_RATE: Final = 0.3
 """How often what arrived is the beginning; else it is any of the sectors."""
 
 
@@ -47,7 +47,7 @@ def tear(before: bytes, after: bytes, rng: Random) -> bytes:
     """A mix of two states of a file, sector by sector: of what was not flushed, anything arrives."""
     if before == after:
         return after
-    if rng.random() < _TIDY:
+    if rng.random() < _PREFIX_RATE:
         # Cut in what is new: in the rest it would make no difference.
         cut = rng.randint(len(before) if after.startswith(before) else 0, len(after))
         return after[:cut] + before[cut:]

@@ -1,4 +1,4 @@
-"""Generated lives of a page, with the steps and the oracle of tests/simulation/gateway_run.py."""
+"""Generated runs of a page, with the steps and the oracle of tests/simulation/gateway_run.py."""
 
 from __future__ import annotations
 
@@ -12,7 +12,16 @@ import pytest
 from playwright.sync_api import Browser, Route
 
 from landed.aggregates import Event
-from tests.simulation.gateway_run import COVERED, QUEUES, Life, Login, Network, Paid0, Server, View
+from tests.simulation.gateway_run import (
+    COVERED,
+    QUEUES,
+    GatewayRun,
+    Login,
+    Network,
+    Paid0,
+    Server,
+    View,
+)
 from tests.system.browser.offline.devices import Device, Shop, only_chromium, until
 
 STEPS = 60
@@ -138,7 +147,7 @@ def live(
         if bug is not None:
             device.context.route(f"**/{bug[0]}", inject)
         try:
-            Life(seed, Tab(device), log_url, counts).run(STEPS)
+            GatewayRun(seed, Tab(device), log_url, counts).run(STEPS)
             assert device.errors == []
         finally:
             device.close()
@@ -208,6 +217,6 @@ def test_a_restored_page_withdraws_a_rejection_of_an_event_that_was_committed_la
         ),
     ],
 )
-def test_the_generated_lives_of_a_page_detect_an_injected_bug(bug, symptom, browser, shop, log_url):
+def test_the_generated_runs_of_a_page_detect_an_injected_bug(bug, symptom, browser, shop, log_url):
     with pytest.raises(AssertionError, match=symptom):
         live(range(40), browser, shop, log_url, bug)

@@ -109,7 +109,9 @@ class Load:
     async def _repeat_request(self, requests: Iterable[CallerRequest]) -> None:
         for request in requests:
             replica = self._rng.choice(self._deployment.replicas)
-            await self._recorder.call(replica, request, timeout_s=RESPONSE_WITHIN_S, is_last=True)
+            await self._recorder.call(
+                replica, request, timeout_s=RESPONSE_WITHIN_S, is_after_faults=True
+            )
 
     async def _call(self) -> None:
         rng, recorder = self._rng, self._recorder

@@ -32,7 +32,13 @@ from landed.log.errors import AggregateMissingError
 from landed.log.ids import AggregateKey, EventId
 from landed.log.model import Batch, FeedEntry, FeedRead, Read
 from tests.simulation.fleet.checks import INVARIANTS
-from tests.simulation.fleet.history import CallerRequest, History, PlainRead, RecordedCall, Truth
+from tests.simulation.fleet.history import (
+    BalanceRead,
+    CallerRequest,
+    FinalLog,
+    History,
+    RecordedCall,
+)
 from tests.system.log.accounts_process import CLIENT_ID, Process
 
 BankOutcome = CommandOutcome[AccountResponse, int]
@@ -59,11 +65,16 @@ class Recorder:
         return request
 
     async def call(
-        self, replica: Process, request: CallerRequest, *, timeout_s: float, is_last: bool = False
+        self,
+        replica: Process,
+        request: CallerRequest,
+        *,
+        timeout_s: float,
+        is_after_faults: bool = False,
     ) -> RecordedCall:
         """Ask one replica for a request, and note what came of it."""
         path, body = _http_of(request.order)
-        call = self.history.begin(request, replica.url, is_last=is_last)
+        call = self.history.begin(request, replica.url, is_after_faults=is_after_faults)
         try:
             response = await self._http.post(
                 f"{replica.url}{path}",
@@ -81,7 +92,7 @@ class Recorder:
 
     async def read_balance(
         self, replica: Process, account: UUID, *, timeout_s: float
-    ) -> PlainRead | None:
+    ) -> BalanceRead | None:
         """Read a balance through one replica. Return None if the read failed."""
         began_at = self.history.now()
         try:
@@ -94,7 +105,7 @@ class Recorder:
             assert response.json()["retryable"] is True, response.text
             return None
         reported = msgspec.json.decode(response.content, type=AccountResponse)
-        read = PlainRead(
+        read = BalanceRead(
             account_key(account),
             replica.url,
             began_at,
@@ -102,7 +113,7 @@ class Recorder:
             reported.balance_cents,
             reported.aggregate_version,
         )
-        self.history.looks.append(read)
+        self.history.reads.append(read)
         return read
 
     async def read_log(self, url: str) -> None:
@@ -117,7 +128,7 @@ class Recorder:
             while not is_at_end:
                 entries, after, is_at_end = await log.feed(FeedRead(after))
                 feed += entries
-        self.history.truth = Truth(batches, tuple(feed))
+        self.history.final_log = FinalLog(batches, tuple(feed))
 
     def verify(self, excused: Collection[int] = ()) -> None:
         """Run the simulator's checkers, and fail if any finds a violation.
@@ -139,7 +150,7 @@ class Recorder:
     def committed_ids(self) -> dict[AggregateKey, list[tuple[int, UUID | None]]]:
         """Return the version and event id of everything that the log returns, to compare with its rows."""
         reported: dict[AggregateKey, list[tuple[int, UUID | None]]] = defaultdict(list)
-        for key, batches in self.history.truth.batches.items():
+        for key, batches in self.history.final_log.batches.items():
             reported[key] += [
                 (batch.version, event.event_id) for batch in batches for event in batch.events
             ]

@@ -49,7 +49,7 @@ def change_everything(log: LogFile) -> None:
     )
 
 
-def position_of(image: DiskImage, path: Path) -> int:
+def recover(image: DiskImage, path: Path) -> int:
     """What the next life finds; the file it leaves must be sound to the last row."""
     path.parent.mkdir()
     write_image(path, image)
@@ -60,12 +60,12 @@ def position_of(image: DiskImage, path: Path) -> int:
 
 
 @contextmanager
-def watched(path: Path) -> Iterator[Statements]:
+def record_images(path: Path) -> Iterator[Statements]:
     """Take the bytes of a log before each statement of the connections opened meanwhile."""
     connect = sqlite3.connect
     images: Statements = []
 
-    def connect_watched(*arguments: object, **options: object) -> sqlite3.Connection:
+    def connect_with_trace(*arguments: object, **options: object) -> sqlite3.Connection:
         connection = connect(*arguments, **options)
         connection.set_trace_callback(
             lambda statement: images.append((statement.split()[0], read_image(path)))
@@ -73,15 +73,15 @@ def watched(path: Path) -> Iterator[Statements]:
         return connection
 
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(sqlite3, "connect", connect_watched)
+        patch.setattr(sqlite3, "connect", connect_with_trace)
         yield images
 
 
-def commit_watched(path: Path) -> tuple[Statements, DiskImage]:
+def record_commit(path: Path) -> tuple[Statements, DiskImage]:
     """Every moment of one commit, and the bytes after it."""
     with opened(path) as log:
         fill(log)
-    with watched(path) as images:
+    with record_images(path) as images:
         log = LogFile(path)
         images.clear()
         change_everything(log)
@@ -94,16 +94,16 @@ def commit_watched(path: Path) -> tuple[Statements, DiskImage]:
 def test_a_sqlite_log_crash_at_any_statement_before_commit_stores_none_of_the_batched_writes(
     tmp_path: Path,
 ) -> None:
-    images, after = commit_watched(tmp_path / "log.db")
+    images, after = record_commit(tmp_path / "log.db")
     words = [word for word, _ in images]
     assert words.index("BEGIN") < words.index("INSERT") < words.index("COMMIT")
     found = [
-        position_of(image, tmp_path / str(number) / "log.db")
+        recover(image, tmp_path / str(number) / "log.db")
         for number, (_, image) in enumerate(images)
     ]
     before = found[0]
     assert set(found) == {before}, "a statement was on the disk before COMMIT"
-    assert position_of(after, tmp_path / "after" / "log.db") == before + 70
+    assert recover(after, tmp_path / "after" / "log.db") == before + 70
 
 
 @pytest.mark.parametrize(
@@ -112,14 +112,14 @@ def test_a_sqlite_log_crash_at_any_statement_before_commit_stores_none_of_the_ba
 def test_a_group_commit_is_atomic_with_a_power_cut_during_the_flush(
     tmp_path: Path, tears: int
 ) -> None:
-    images, after = commit_watched(tmp_path / "log.db")
+    images, after = record_commit(tmp_path / "log.db")
     before = images[0][1]
     rng = Random(tears)
-    first = position_of(before, tmp_path / "before" / "log.db")
+    first = recover(before, tmp_path / "before" / "log.db")
     found = set()
     for number in range(tears):
         torn = tear_commit(before, after, rng)
-        found.add(position_of(torn, tmp_path / str(number) / "log.db"))
+        found.add(recover(torn, tmp_path / str(number) / "log.db"))
     assert found <= {first, first + 70}
     assert first in found
 
@@ -127,8 +127,8 @@ def test_a_group_commit_is_atomic_with_a_power_cut_during_the_flush(
 def test_a_power_cut_during_sqlite_wal_recovery_loses_no_committed_event(
     tmp_path: Path,
 ) -> None:
-    _, after = commit_watched(tmp_path / "log.db")
-    position = position_of(after, tmp_path / "whole" / "log.db")
+    _, after = record_commit(tmp_path / "log.db")
+    position = recover(after, tmp_path / "whole" / "log.db")
     path = tmp_path / "recovered" / "log.db"
     path.parent.mkdir()
     write_image(path, after)
@@ -139,4 +139,4 @@ def test_a_power_cut_during_sqlite_wal_recovery_loses_no_committed_event(
     rng = Random(7)
     for number in range(TEARS):
         torn = DiskImage(tear(after.file, recovered.file, rng), after.wal)
-        assert position_of(torn, tmp_path / str(number) / "log.db") == position
+        assert recover(torn, tmp_path / str(number) / "log.db") == position

@@ -33,7 +33,7 @@ SCANNING = RetryPolicy(
 )
 
 
-class Wrapped(EmbeddedLog):
+class HookedLog(EmbeddedLog):
     """A log of which a test may delay or watch one verb."""
 
     async def before_info(self):
@@ -66,7 +66,7 @@ def deposit(cents, event_id):
     return command_of(Deposit(ACCOUNT, cents), event_id)
 
 
-async def opened():
+async def open_engine():
     return await open_sqlite(None, limits=Limits(), clock=simulated.sim_loop().clock())
 
 
@@ -77,15 +77,15 @@ async def versions(engine):
 
 
 async def test_a_command_returns_the_response_of_a_duplicate_that_commits_during_its_log_info_request():
-    engine = await opened()
-    log = Wrapped(engine)
+    engine = await open_engine()
+    log = HookedLog(engine)
     own, theirs = replica(log), replica(EmbeddedLog(engine))
-    requested, go_on = asyncio.Event(), asyncio.Event()
+    requested, released = asyncio.Event(), asyncio.Event()
 
     async def hold_the_first():
         if not requested.is_set():
             requested.set()
-            await go_on.wait()
+            await released.wait()
 
     log.before_info = hold_the_first
     retry = asyncio.create_task(own.execute(deposit(50, ID)))
@@ -93,7 +93,7 @@ async def test_a_command_returns_the_response_of_a_duplicate_that_commits_during
     assert isinstance(await theirs.execute(deposit(50, ID)), Done)
     await own.read_state(KEY)  # another request folds the event on this replica meanwhile
     assert isinstance(await theirs.execute(deposit(1, OTHER)), Done)
-    go_on.set()
+    released.set()
     outcome = await retry
     assert isinstance(outcome, Done)
     assert (ResponseSource.ORIGINAL, 50) == (outcome.source, outcome.result.balance_cents)
@@ -102,16 +102,16 @@ async def test_a_command_returns_the_response_of_a_duplicate_that_commits_during
 
 
 async def test_a_command_whose_duplicate_commits_while_it_searches_the_log_returns_the_current_balance():
-    engine = await opened()
-    log = Wrapped(engine)
+    engine = await open_engine()
+    log = HookedLog(engine)
     own, theirs = replica(log, SCANNING), replica(EmbeddedLog(engine))
     await theirs.execute(deposit(7, OTHER))
 
-    async def let_it_land(read):
+    async def commit_duplicate(read):
         if read.filters.min_server_ms is not None:
             await theirs.execute(deposit(50, ID))
 
-    log.before_read = let_it_land
+    log.before_read = commit_duplicate
     outcome = await own.execute(deposit(50, ID))
     assert isinstance(outcome, Done)
     assert (57, 2) == (outcome.result.balance_cents, outcome.result.aggregate_version)
@@ -120,7 +120,7 @@ async def test_a_command_whose_duplicate_commits_while_it_searches_the_log_retur
 
 
 async def test_a_retry_after_its_stored_response_expired_is_found_in_the_log_and_not_written_again():
-    engine = await opened()
+    engine = await open_engine()
     own = replica(EmbeddedLog(engine), SCANNING)
     assert isinstance(await own.execute(deposit(50, ID)), Done)
     await asyncio.sleep(60)  # its response has expired

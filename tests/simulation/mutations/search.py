@@ -14,18 +14,24 @@ SEEDS_MAX: Final = 1_000
 """Runs in which a broken rule must be noticed."""
 
 
-def hunt(mutation: Mutation, seeds: Iterable[int] = range(SEEDS_MAX)) -> int | None:
+def find_failing_seed(mutation: Mutation, seeds: Iterable[int] = range(SEEDS_MAX)) -> int | None:
     """Return the first seed whose run violates the mutation's invariant, or ``None``."""
-    with mutation.broken():
-        return next((seed for seed in seeds if mutation.caught_by in mutation.ground(seed)), None)
+    with mutation.applied():
+        return next(
+            (seed for seed in seeds if mutation.caught_by in mutation.simulation(seed)), None
+        )
 
 
-def hunt_all(names: Sequence[str], seeds: range, *, jobs: int) -> Iterator[tuple[str, int | None]]:
+def find_failing_seeds(
+    names: Sequence[str], seeds: range, *, jobs: int
+) -> Iterator[tuple[str, int | None]]:
     """Yield each mutation's name and first failing seed, searching on ``jobs`` processes."""
     with worker_processes(jobs) as workers:
-        yield from zip(names, workers.map(partial(_hunt_by_name, seeds=seeds), names), strict=True)
+        yield from zip(names, workers.map(partial(_find_by_name, seeds=seeds), names), strict=True)
 
 
-def _hunt_by_name(name: str, seeds: range) -> int | None:
+def _find_by_name(name: str, seeds: range) -> int | None:
     """A mutation cannot be pickled, so a process receives its name."""
-    return hunt(next(mutation for mutation in MUTATIONS if mutation.name == name), seeds)
+    return find_failing_seed(
+        next(mutation for mutation in MUTATIONS if mutation.name == name), seeds
+    )

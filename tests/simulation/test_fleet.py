@@ -11,7 +11,7 @@ import pytest
 from tests.simulation.fleet.checks.coverage import ALL_MARKS
 from tests.simulation.fleet.explore import explore, simulate
 from tests.simulation.fleet.plan import draw
-from tests.simulation.fleet.timeline import format_timeline, record_log
+from tests.simulation.fleet.timeline import format_final_log, format_timeline
 
 pytestmark = pytest.mark.slow
 
@@ -21,7 +21,7 @@ RARE = (37, 42, 44, 47, 56, 58, 67, 72, 98, 116, 517)
 MANY = 2000
 
 
-def clean(seeds: Iterable[int], **options) -> Counter[str]:
+def check_seeds(seeds: Iterable[int], **options) -> Counter[str]:
     """Make runs and insist that nothing is wrong; returns the marks reached."""
     marks: Counter[str] = Counter()
     for report in explore(seeds, **options):
@@ -32,22 +32,22 @@ def clean(seeds: Iterable[int], **options) -> Counter[str]:
 
 
 def test_two_replica_simulations_violate_no_invariant_and_reach_every_tracked_edge_case():
-    marks = clean([*range(SEEDS), *RARE])
+    marks = check_seeds([*range(SEEDS), *RARE])
     if set(ALL_MARKS) != set(marks):  # the runs have changed: they are searched for
-        marks += clean(range(SEEDS, 10 * SEEDS))
+        marks += check_seeds(range(SEEDS, 10 * SEEDS))
     assert set(ALL_MARKS) == set(marks)
 
 
 def test_simulations_with_five_replicas_violate_no_invariant():
-    clean(range(1000, 1010), replicas=5)
+    check_seeds(range(1000, 1010), replicas=5)
 
 
 def test_simulations_with_one_replica_violate_no_invariant():
-    clean(range(2000, 2010), replicas=1)
+    check_seeds(range(2000, 2010), replicas=1)
 
 
 def test_simulations_on_a_sqlite_log_violate_no_invariant():
-    clean(range(3000, 3010), engine="sqlite")
+    check_seeds(range(3000, 3010), engine="sqlite")
 
 
 @pytest.mark.long
@@ -56,14 +56,14 @@ def test_simulations_on_a_sqlite_log_violate_no_invariant():
     [(2, "memory", 10_000), (3, "memory", 20_000), (2, "sqlite", 30_000)],
 )
 def test_thousands_of_simulated_runs_keep_the_invariants(replicas, engine, first):
-    clean(range(first, first + MANY), replicas=replicas, engine=engine)
+    check_seeds(range(first, first + MANY), replicas=replicas, engine=engine)
 
 
 def timeline(seed: int, engine: str = "memory") -> list[str]:
     """Everything that happened in a run, to the microsecond."""
-    finding = simulate(draw(seed, engine=engine))
-    exact = [f"{entry.at!r} {entry.host} {entry.what}" for entry in finding.history.entries]
-    return exact + format_timeline(finding.history) + record_log(finding.history)
+    result = simulate(draw(seed, engine=engine))
+    exact = [f"{entry.at!r} {entry.host} {entry.what}" for entry in result.history.entries]
+    return exact + format_timeline(result.history) + format_final_log(result.history)
 
 
 def test_the_same_seed_produces_the_same_simulation_timeline():
@@ -80,7 +80,7 @@ def test_a_simulation_on_sqlite_is_deterministic():
 @pytest.mark.real_loop
 def test_a_simulation_timeline_does_not_depend_on_pythonhashseed():
     program = (
-        "from test_explorer import timeline; from hashlib import sha256;"
+        "from test_fleet import timeline; from hashlib import sha256;"
         "print(*(sha256(chr(10).join(timeline(s)).encode()).hexdigest() for s in range(4)))"
     )
     here = os.path.dirname(__file__)  # noqa: PTH120

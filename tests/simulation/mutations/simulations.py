@@ -10,8 +10,8 @@ from typing import Final
 
 from demo.banking.domain import Deposit, Transfer
 from tests.simulation.fleet.explore import simulate
-from tests.simulation.fleet.plan import RunPlan, draw, guaranteed
-from tests.simulation.mutations.mutation import Ground
+from tests.simulation.fleet.plan import RunPlan, add_guarantors, draw
+from tests.simulation.mutations.mutation import Simulation
 from tests.simulation.shop.databases import open_database
 from tests.simulation.shop.generator import generate
 from tests.simulation.shop.run import run
@@ -31,7 +31,7 @@ def _on_a_file(seed: int) -> RunPlan:
 def _with_power_cuts(seed: int) -> RunPlan:
     """The log is in a file, and the only fault of its machine is a power cut during a flush."""
     return replace(
-        _on_a_file(seed), disturbances=("crash_torn",), disturb_every_s=0.02, is_mortal=True
+        _on_a_file(seed), host_faults=("crash_torn",), fault_interval_s=0.02, can_crash=True
     )
 
 
@@ -60,7 +60,7 @@ def _beside_a_foreign_writer(seed: int) -> RunPlan:
         tries_max=6,
         commit_s=0.0,
         pause_s=0.01,
-        disturb_every_s=0.0,
+        fault_interval_s=0.0,
     )
 
 
@@ -73,20 +73,20 @@ def _on_one_slow_aggregate(seed: int) -> RunPlan:
         operations_max=30,
         pause_s=0.05,
         commit_s=0.2,
-        disturbances=("fail_flush",),
-        disturb_every_s=0.3,
+        host_faults=("fail_flush",),
+        fault_interval_s=0.3,
     )
 
 
 def _with_guarantors(seed: int) -> RunPlan:
     """Callers that hardly pause, and whose withdrawals depend on each other's accounts."""
-    plan = guaranteed(_two_replicas(seed), Random(seed))
+    plan = add_guarantors(_two_replicas(seed), Random(seed))
     return replace(plan, pause_s=0.01, writer_keys=())
 
 
 def _simulate_fleet(draw_plan: Callable[[int], RunPlan], seed: int) -> dict[str, str]:
-    violations = simulate(draw_plan(seed), is_reported=False).violations
-    return {one.invariant.replace(" ", "_"): one.sentence for one in violations}
+    violations = simulate(draw_plan(seed), reports_arrivals=False).violations
+    return {one.invariant.replace(" ", "_"): one.message for one in violations}
 
 
 def _simulate_shop(seed: int) -> dict[str, str]:
@@ -94,10 +94,10 @@ def _simulate_shop(seed: int) -> dict[str, str]:
         return dict(run(generate(seed), database).violations)
 
 
-FLEET: Final[Ground] = partial(_simulate_fleet, _two_replicas)
-FILE: Final[Ground] = partial(_simulate_fleet, _on_a_file)
-POWER_CUTS: Final[Ground] = partial(_simulate_fleet, _with_power_cuts)
-BESIDE: Final[Ground] = partial(_simulate_fleet, _beside_a_foreign_writer)
-GUARANTEED: Final[Ground] = partial(_simulate_fleet, _with_guarantors)
-CROWDED: Final[Ground] = partial(_simulate_fleet, _on_one_slow_aggregate)
-SHOP: Final[Ground] = _simulate_shop
+FLEET: Final[Simulation] = partial(_simulate_fleet, _two_replicas)
+FILE: Final[Simulation] = partial(_simulate_fleet, _on_a_file)
+POWER_CUTS: Final[Simulation] = partial(_simulate_fleet, _with_power_cuts)
+FOREIGN_WRITER: Final[Simulation] = partial(_simulate_fleet, _beside_a_foreign_writer)
+GUARANTORS: Final[Simulation] = partial(_simulate_fleet, _with_guarantors)
+SLOW_COMMITS: Final[Simulation] = partial(_simulate_fleet, _on_one_slow_aggregate)
+SHOP: Final[Simulation] = _simulate_shop

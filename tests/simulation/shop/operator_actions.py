@@ -154,15 +154,15 @@ class Operator:
         if status != 200:
             self._history.fail("offered_action_works", f"{body}: {status} {response}")
 
-    def _is_true(self, option: Json, works: list[Work]) -> bool:
+    def _is_justified(self, option: Json, works: list[Work]) -> bool:
         """Return whether a check at the provider supports an action."""
-        self._world.catch_up()
+        self._world.deliver_late_requests()
         action = option["action"]
         executed = [bool(self._history.find("executed", work)) for work in works]
         if action == "mark-succeeded":
             return all(executed)
         if action.startswith("mark-failed") or "confirmation" in option:
-            return not any(executed) and not any(map(self._world.is_on_its_way, works))
+            return not any(executed) and not any(map(self._world.has_late_request, works))
         return True
 
     def _offers(self, incidents: list[Json], *, is_careless: bool) -> list[tuple[Json, Json]]:
@@ -173,7 +173,7 @@ class Operator:
             for option in incident["actions"]
             if not incident.get("progress")  # the page shows a progress bar instead of buttons
             and (incident["is_identified"] or incident["kind"] in _NO_TASK[2:])
-            and (is_careless or self._is_true(option, incident["works"]))
+            and (is_careless or self._is_justified(option, incident["works"]))
         ]
 
     async def operate(self, step: Operate) -> None:
@@ -273,7 +273,7 @@ class Operator:
         executed = history.first("executed", works[0]) if len(works) == 1 else None
         if option.get("takes_result") and executed:
             body["result"] = json.dumps(executed.body)
-        is_true = self._is_true(option, works)
+        is_justified = self._is_justified(option, works)
         if incident["kind"] == "stopped":
             history.record_stored("resumed")
         status, response = await self._send(f"incidents/{incident['id']}", body, repeats=repeats)
@@ -288,7 +288,7 @@ class Operator:
             history.record_stored(ACTIONS[action], work, **facts)
             if (action, incident["kind"], work.kind) == ("discard", "unsettled", "effect"):
                 history.record_stored("discarded", work.of(work.function.replace("e", "d")))
-            if not is_true:
+            if not is_justified:
                 history.record("misjudged", work)
 
     async def _send(self, path: str, body: Json, *, repeats: bool) -> tuple[int, Json]:
