@@ -1,4 +1,4 @@
-"""The drivers that users' asynchronous engines have."""
+"""The async database drivers that applications use."""
 
 from __future__ import annotations
 
@@ -13,5 +13,5 @@ ASYNC_DRIVERS: Final = [
 
 
 def async_url(url: str, driver: str) -> str:
-    """A database's URL for one of these drivers."""
+    """Return a database's URL with one of these drivers."""
     return f"{driver}:{url.partition(':')[2]}"

@@ -1,4 +1,4 @@
-"""Certificates for tests: an authority, and what it vouches for."""
+"""A certificate authority for TLS tests."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ _SIGNS_CERTIFICATES = x509.KeyUsage(
 
 
 class Authority:
-    """Signs certificates; ``ca`` is the file that others trust it by."""
+    """A certificate authority. ``ca`` is the path of its root certificate."""
 
     def __init__(self, folder: Path, name: str = "authority") -> None:
         self._folder = folder
@@ -41,7 +41,7 @@ class Authority:
         self.ca = self._write_pem(name, self._sign(self._name, self._key, [], is_ca=True), None)
 
     def issue(self, name: str) -> Path:
-        """A certificate for 127.0.0.1 and a name, in one file with its key."""
+        """Issue a certificate for a host name and 127.0.0.1. Return a PEM file that includes its key."""
         key = ec.generate_private_key(ec.SECP256R1())
         names = [x509.DNSName(name), x509.IPAddress(ipaddress.ip_address("127.0.0.1"))]
         return self._write_pem(name, self._sign(_common_name(name), key, names, is_ca=False), key)

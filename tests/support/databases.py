@@ -47,7 +47,7 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
 
 @dataclass
 class AppDb:
-    """One fresh database with our tables. ``url`` serves other processes as well."""
+    """A fresh database with Landed's tables. Other processes can connect to ``url``."""
 
     dialect: str
     """``sqlite`` or ``postgres``."""
@@ -67,7 +67,7 @@ class AppDb:
         return self.dialect == "postgres"
 
     def open(self, *, pool_size: int = 5) -> Engine:
-        """Another engine on the same database, closed with the test."""
+        """Open another engine on the database. It is closed at the end of the test."""
         engine = open_engine(self.url, pool_size=pool_size)
         self._opened.append(engine)
         return engine
@@ -151,7 +151,7 @@ def app_db(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> I
 
 @pytest.fixture
 def empty_postgres(postgres_cluster: postgres.Cluster) -> Iterator[str]:
-    """The URL of a PostgreSQL database without our tables."""
+    """Yield the URL of a PostgreSQL database without Landed's tables."""
     name = postgres_cluster.create()
     yield postgres_cluster.url(name)
     postgres_cluster.drop(name)

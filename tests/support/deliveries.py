@@ -55,7 +55,7 @@ def sign(
     at_s: int,
     key: bytes = SECRET,
 ) -> str:
-    """A Standard Webhooks token."""
+    """Return a Standard Webhooks signature."""
     signed = f"{id}.{at_s}.".encode() + body
     return "v1," + base64.b64encode(hmac.digest(key, signed, hashlib.sha256)).decode()
 
@@ -81,7 +81,7 @@ class Endpoint:
         key: bytes = SECRET,
         **more: str,
     ) -> dict[str, Any]:
-        """The arguments of a POST: signed as Standard Webhooks."""
+        """Return the arguments of a POST with a Standard Webhooks signature."""
         raw = body if isinstance(body, bytes) else json.dumps(body).encode()
         signed_s = self.now_s() if at_s is None else at_s
         headers = {
@@ -96,7 +96,7 @@ class Endpoint:
     def cloudevent(
         self, id: str = "e1", data: bytes = b'{"cents":1200}', type: str = TYPE, **attributes: str
     ) -> dict[str, Any]:
-        """The same with a CloudEvent in binary mode."""
+        """Return the arguments of a signed POST with a CloudEvent in binary mode."""
         request = self.webhook(data, id=f"delivery of {id}")
         request["headers"] |= {
             "ce-specversion": "1.0",
@@ -111,7 +111,7 @@ class Endpoint:
         return await self.client.post(f"/{endpoint}", **request)
 
     def counts(self) -> dict[str, int]:
-        """Rows by table, without those that are empty or describe the installation."""
+        """Return the row count of each table, except empty ones and those that describe the installation."""
         with self.db.engine.connect() as conn:
             found = {
                 table.name.removeprefix("landed_"): conn.execute(

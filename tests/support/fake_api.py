@@ -22,18 +22,18 @@ from landed._internal.fences import parse_expires, parse_fence
 
 @dataclass
 class FakeApi:
-    """What the API did, as it records it. ``faults`` hold a word each: see ``_Handler``."""
+    """The settings and records of the API. ``_Handler.do_POST`` defines the names of the faults."""
 
     has_keys: bool = True
-    """It deduplicates: a repeat gets the first response and executes nothing."""
+    """Whether it deduplicates by idempotency key, and returns the first response to a retry."""
     has_fence: bool = False
     now_us: Callable[[], int] | None = None
-    """With a clock it enforces the deadline that travels with a request."""
+    """A clock. If it is set, the API rejects requests whose deadline has passed."""
     faults: deque[str] = field(default_factory=deque)
     fault: str | None = None
-    """A fault of every request, when the queue is empty."""
+    """The fault of every write while ``faults`` is empty."""
     executions: Counter[str] = field(default_factory=Counter)
-    """Effects by key: the number that must never exceed one."""
+    """The number of executions for each key, which must never exceed one."""
     responses: dict[str, bytes] = field(default_factory=dict)
     fences: dict[tuple[str, str], tuple[int, str]] = field(default_factory=dict)
     tombstoned: set[str] = field(default_factory=set)
@@ -61,7 +61,7 @@ class FakeApi:
             return self.faults.popleft() if self.faults else (self.fault or "")
 
     def execute(self, key: str, fence: str, expires: str, body: bytes) -> tuple[int, bytes]:
-        """Expiry, tombstone, key record, fence, in this order."""
+        """Check the deadline, tombstone, key and fence in this order, and then execute the write."""
         with self.lock:
             if self.now_us is not None and expires and self.now_us() > parse_expires(expires):
                 return 410, b"expired"
@@ -99,7 +99,7 @@ class _Handler(BaseHTTPRequestHandler):
             self._write_tombstone(self.path.removeprefix("/seals/"))
             return
         api = self.api
-        # Without Landed's key it still stores our reference, and supports a lookup by it.
+        # Without an idempotency key, the API identifies a write by the reference in its body.
         header = (
             None if self.path.endswith("?by=reference") else self.headers.get("idempotency-key")
         )
@@ -167,12 +167,12 @@ class _Server(ThreadingHTTPServer):
     request_queue_size = 128
 
     def handle_error(self, *_args: object) -> None:
-        """A connection that broke is what these tests are about."""
+        """Print nothing, because the tests break connections on purpose."""
 
 
 @contextmanager
 def serve_fake_api(**settings: Any) -> Iterator[FakeApi]:
-    """An API for one test."""
+    """Serve a ``FakeApi`` with these settings within the block."""
     api = FakeApi(**settings)
     handler = type("Handler", (_Handler,), {"api": api})
     server = _Server(("127.0.0.1", 0), handler)

@@ -1,7 +1,6 @@
-"""What a log file really holds, read without any of the code that wrote it.
+"""Reads and checks a log file, independently of the code that wrote it.
 
-The files are copied first, so that looking at them neither recovers nor changes what a restarted
-server will find.
+It reads a copy, so that a restarted server still has to recover the original.
 """
 
 from __future__ import annotations
@@ -20,7 +19,7 @@ LIVE = 1
 
 
 class StoredEvent(NamedTuple):
-    """One event, where it stands."""
+    """An event and its position in the log."""
 
     position: int
     key: bytes

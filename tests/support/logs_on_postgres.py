@@ -1,4 +1,4 @@
-"""Logs on a real PostgreSQL for tests: one server a process, one database a log."""
+"""Event logs on PostgreSQL, with one server per test process and one database per log."""
 
 from __future__ import annotations
 
@@ -29,18 +29,18 @@ class LogDatabase:
 
     @classmethod
     def on(cls, cluster: Cluster) -> LogDatabase:
-        """Make the database. Nothing works in the background: what a test sees, a test did."""
+        """Create the database. Autovacuum is disabled, so that all activity comes from the tests."""
         cluster.execute(sql.SQL("ALTER SYSTEM SET autovacuum = off"))
         cluster.execute(sql.SQL("SELECT pg_reload_conf()"))
         cluster.create(name=DATABASE)
         return cls(cluster)
 
     def new_log(self) -> str:
-        """Make room for a log of its own; returns its URL."""
+        """Return the URL of an empty database for a log."""
         return self.url(database=self.new_database())
 
     def new_database(self) -> str:
-        """An empty database; making one costs more than most tests, so they are used again."""
+        """Return the name of an empty database. They are reused, because creating one is slow."""
         name = (
             self._free.pop()
             if self._free
@@ -50,7 +50,7 @@ class LogDatabase:
         return name
 
     def clear(self) -> None:
-        """Take back the databases that a test had."""
+        """Empty the databases that a test has used, for reuse."""
         while self._used:
             name = self._used.pop()
             self.cluster.execute(
@@ -63,20 +63,19 @@ class LogDatabase:
             self._free.append(name)
 
     def url(self, *, user: str = "postgres", database: str = DATABASE, **options: str) -> str:
-        """The URL of a database of this server."""
         query = "".join(f"&{name}={quote(value)}" for name, value in options.items())
         return f"postgresql://{user}@/{database}?host={quote(str(self.cluster.sockets))}{query}"
 
     def admin(self, database: str = DATABASE) -> psycopg.Connection[Any]:
-        """A connection of the superuser, on autocommit."""
+        """Connect as the superuser, in autocommit mode."""
         return psycopg.connect(self.cluster.conninfo(database), autocommit=True)
 
 
 def dsn(url: str) -> Dsn:
-    """A URL as an engine takes it."""
+    """Parse a URL as the log's engine does."""
     return parse_dsn(url, own=OPTIONS)
 
 
 def connect_directly(url: str) -> psycopg.Connection[Any]:
-    """A foreign connection to a log's tables, on autocommit."""
+    """Connect to a log's database without Landed, in autocommit mode."""
     return psycopg.connect(dsn(url).conninfo, autocommit=True)

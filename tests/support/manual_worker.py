@@ -70,7 +70,7 @@ class Acme:
         return Housekeeper(self.worker_context)
 
     def enqueue(self, key: str, *, version: int | None = None, **more: Any) -> UUID:
-        """Request one effect; with a version, an ordered one."""
+        """Enqueue one effect. With a version, it is ordered."""
         order = None
         if version is not None:
             assert self.policy is not None
@@ -90,7 +90,7 @@ class Acme:
         )
 
     def enqueue_many(self, keys: Iterable[str]) -> list[UUID]:
-        """Request effects in one transaction."""
+        """Enqueue effects in one transaction."""
         requests = [
             work_records.effect_request(key, {"id": key, "key": key}, contract=self.contract)
             for key in keys
@@ -124,7 +124,7 @@ class Acme:
             return sorted((row.kind, row.severity) for row in conn.execute(query))
 
     def expire_attempt(self, effect_id: UUID, by_us: int = GRACE_US + 60_000_000) -> None:
-        """Let an open attempt be past its deadline, as time would."""
+        """Move the deadline of an open attempt into the past."""
         self.shift(effect_id, send_deadline=by_us)
 
     def shift(self, effect_id: UUID, **back_us: int) -> None:
@@ -137,7 +137,7 @@ class Acme:
         )
 
     async def settle(self, effect_id: UUID, *, rounds: int = 20) -> effects.EffectView:
-        """Let executor and reconciler work until the effect is settled, or nothing is due."""
+        """Run the executor and the reconciler until nothing is due, and return the effect."""
         executor, reconciler = self.executor, self.reconciler
         for _ in range(rounds):
             if await executor.run_once() + await reconciler.run_once() == 0:
@@ -251,7 +251,6 @@ def outcomes(rows: list[Any]) -> list[str | None]:
 
 
 async def forever(*_args: Any) -> None:
-    """A sender that hangs."""
     await asyncio.Event().wait()
 
 

@@ -1,7 +1,6 @@
-"""A proxy that pools transactions, as PgBouncer does: a client has a server for one transaction only.
+"""A proxy like PgBouncer in transaction mode: a client holds a server connection for one transaction.
 
-Sessions of clients therefore hop between servers, and whatever a client leaves behind in a session
-(settings, named statements, locks) is another client's next.
+Session state, such as settings, prepared statements and locks, therefore leaks to other clients.
 """
 
 from __future__ import annotations
@@ -49,7 +48,7 @@ def read_message(sock: socket.socket) -> tuple[bytes, bytes]:
 
 
 class Pooler:
-    """Listens on a port of its own; ``hops`` counts how often a client got another server."""
+    """The proxy. ``hops`` counts how often a client got a different server connection."""
 
     def __init__(self, url: str, *, servers: int) -> None:
         self._url = make_url(url)
@@ -64,7 +63,7 @@ class Pooler:
         self._threads[0].start()
 
     def close(self) -> None:
-        # A listener that is only closed would go on waiting.
+        # close() alone does not interrupt accept().
         self._listening.shutdown(socket.SHUT_RDWR)
         self._listening.close()
         for thread in self._threads:
@@ -113,7 +112,7 @@ class Pooler:
                 if kind in _ENDS_WITH_READY and self._relay_response(server, client) == b"I":
                     self._servers.put(server)
                     server = None
-        if server is not None:  # it left within a transaction
+        if server is not None:  # the client disconnected during a transaction
             server.sendall(message(b"S", b"") + message(b"Q", b"ROLLBACK\0"))
             for _ in range(2):
                 while read_message(server)[0] != b"Z":

@@ -14,7 +14,7 @@ OUTPUT_WITHIN_S = 120.0
 
 
 def next_line(process: subprocess.Popen[Any], *, within_s: float = OUTPUT_WITHIN_S) -> Any:
-    """The next line of its standard output; empty if it ended. One that keeps silent is killed."""
+    """Return the next line of output, which is empty after an exit. On a timeout, kill the process."""
     assert process.stdout is not None
     timed_out = threading.Event()
 
@@ -28,12 +28,12 @@ def next_line(process: subprocess.Popen[Any], *, within_s: float = OUTPUT_WITHIN
         line = process.stdout.readline()
     finally:
         timer.cancel()
-    assert not timed_out.is_set(), f"{process.args!r} said nothing for {within_s:.0f} s"
+    assert not timed_out.is_set(), f"{process.args!r} printed nothing for {within_s:.0f} s"
     return line
 
 
 def kill_with_children(process: subprocess.Popen[Any]) -> None:
-    """SIGKILL to it and to all it started: each of them may hold its standard output open."""
+    """Kill a process and its descendants, any of which may hold its standard output open."""
     with suppress(psutil.NoSuchProcess):
         for child in psutil.Process(process.pid).children(recursive=True):
             with suppress(psutil.NoSuchProcess):

@@ -28,7 +28,7 @@ class SampleApp:
     def __init__(
         self, db: AppDb, driver: str | None = None, *, is_pooled: bool = False, **stripe: Any
     ) -> None:
-        """With async sessions on a driver, or with plain ones."""
+        """Use async sessions with ``driver``, or synchronous ones if it is ``None``."""
         self.db = db
         sessions: Any
         if driver is None:
@@ -89,7 +89,7 @@ class SampleApp:
             return task.later(db, *args, **kwargs)
 
     async def work(self) -> None:
-        """Do what is due, until nothing is."""
+        """Run the worker until nothing is due."""
         await self.landed.worker().run_until_idle()
 
     async def retry(self, rounds: int = 1) -> None:
@@ -99,7 +99,7 @@ class SampleApp:
             await self.work()
 
     def notes(self) -> list[str]:
-        """The application's own rows, oldest first."""
+        """Return the application's own rows, oldest first."""
         with self.db.engine.connect() as conn:
             return list(conn.execute(select(notes.c.text).order_by(notes.c.id)).scalars())
 

@@ -1,4 +1,4 @@
-"""An application on a real port, in a thread, for as long as a block."""
+"""Serves an ASGI application on a real port, in a thread."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ import uvicorn
 
 @contextmanager
 def served(app: Any, port: int = 0) -> Iterator[str]:
-    """Give its address, without a slash at the end. Port 0 picks one."""
+    """Serve the application, and yield its URL without a trailing slash. Port 0 picks a free one."""
     server = uvicorn.Server(uvicorn.Config(app, port=port, log_level="error"))
     thread = threading.Thread(target=lambda: asyncio.run(server.serve()), daemon=True)
     thread.start()
@@ -22,7 +22,7 @@ def served(app: Any, port: int = 0) -> Iterator[str]:
         assert thread.is_alive()
         thread.join(0.05)
     port = server.servers[0].sockets[0].getsockname()[1]
-    # A server in a thread takes no signals, and its open streams look for them.
+    # The dashboard's streams end on a stop signal, which a server in a thread does not receive.
     with patch("landed.dashboard.app.is_server_stopping", lambda: server.should_exit):
         yield f"http://127.0.0.1:{port}"
         server.should_exit = True

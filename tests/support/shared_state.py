@@ -1,7 +1,7 @@
-"""Projections in PostgreSQL for tests in virtual time: the database's clock follows the simulation.
+"""PostgreSQL projections whose database clock follows the simulation's virtual time.
 
-``now()`` is found by name, so a schema before ``pg_catalog`` in the search path can override it.
-What is tested is the production statements, on a clock that tests can move.
+A schema that precedes ``pg_catalog`` in the search path overrides ``now()``, so the production
+statements run unchanged.
 """
 
 from __future__ import annotations
@@ -44,14 +44,14 @@ class TimedConnections(Connections):
         return super()._run_with_retry(timed, *rest)
 
     def close(self) -> None:
-        """It is shared."""
+        """Do nothing, because other projections still use the connections."""
 
     def close_shared(self) -> None:
         super().close()
 
 
 class SharedStates:
-    """One database for all projections of a test session; each fleet's has a name of its own."""
+    """One database for all projections of a test session, each under a unique name."""
 
     def __init__(self, cluster: Cluster) -> None:
         url = cluster.landed_url(cluster.create())
@@ -64,7 +64,7 @@ class SharedStates:
         self._names = count(1)
 
     def name(self) -> str:
-        """A projection that no test used before."""
+        """Register a new projection, and return its name."""
         name = f"projection {next(self._names)}"
         self._admin.execute("INSERT INTO landed.landed_projections VALUES (%s, '{}')", (name,))
         return name

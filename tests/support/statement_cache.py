@@ -1,7 +1,7 @@
-"""One text for each statement of a process, whatever number of databases its tests open.
+"""One cache of compiled SQL statements for all engines in a process.
 
-An engine remembers how it writes a statement, and an application has one engine. Tests make
-thousands, and a third of their processor time went into the same texts again.
+SQLAlchemy has a cache per engine. The tests create thousands of engines, and would otherwise spend a
+third of their CPU time compiling the same statements.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ _STATEMENTS_MAX = 5_000
 
 
 class SharedStatementCache(LRUCache[Any, Any]):
-    """Engines whose dialects write alike find each other's statements."""
+    """A cache whose entries are shared by all engines with equivalent dialects."""
 
     def get(self, key: Any, default: Any = None) -> Any:
         return super().get(_shared_key(key), default)
@@ -39,7 +39,7 @@ def _shared_key(key: tuple[Any, ...]) -> tuple[Any, ...]:
 
 
 def share_compiled_statements() -> None:
-    """Have every engine that is made from now on use one store."""
+    """Make every engine that is created from now on use one cache."""
     shared = SharedStatementCache(_STATEMENTS_MAX)
     original_init = Engine.__init__
 

@@ -1,4 +1,4 @@
-"""What a run on the simulated loop must not leave behind."""
+"""The simulated loop fails a run that leaks a task, drops an exception or deadlocks."""
 
 import asyncio
 

@@ -1,4 +1,4 @@
-"""What the tests of the records share: contracts, intents, arrivals, and steps of an effect's life."""
+"""Contracts and functions that create receipts, effects and attempts directly in the database."""
 
 from __future__ import annotations
 
@@ -58,7 +58,7 @@ NO_GUARANTEES = Contract(
     statuses=StatusMap(success=(200,), is_success_durable=True),
     ambiguity_reason="an operator checks the bank statement",
 )
-"""No key, no look-up: the worst there is."""
+"""An API with neither idempotency keys nor lookups."""
 
 DELAYS = state_changes.Delays()
 CAUSE = Cause(kind="local", id="test")
@@ -155,7 +155,7 @@ def new_receipt(
 
 
 def run_concurrently(*functions: Callable[[], T]) -> list[T | Exception]:
-    """Run works at once, each on a thread of its own; what each returned or raised, in order."""
+    """Run each function on its own thread, all at once. Return their results or exceptions in order."""
     barrier = Barrier(len(functions))
 
     def run(function: Callable[[], T]) -> T | Exception:
@@ -170,7 +170,7 @@ def run_concurrently(*functions: Callable[[], T]) -> list[T | Exception]:
 
 
 def counts(conn: Connection) -> dict[str, int]:
-    """Rows of every table."""
+    """Return the row count of each table."""
     return {
         table.name: conn.execute(select(func.count()).select_from(table)).scalar_one()
         for table in metadata.tables.values()
@@ -179,7 +179,7 @@ def counts(conn: Connection) -> dict[str, int]:
 
 @contextmanager
 def statements(engine):
-    """Collect the statements that an engine runs, settings of a transaction apart."""
+    """Collect the statements that an engine runs, except those that control or configure a transaction."""
     ran: list[str] = []
 
     def record(_conn, _cursor, statement, *_rest):
@@ -203,7 +203,6 @@ def statements(engine):
 
 
 def open_incidents(conn: Connection) -> list[RowMapping]:
-    """The open incidents."""
     return list(conn.execute(select(tables.incidents).where(IS_OPEN)).mappings())
 
 

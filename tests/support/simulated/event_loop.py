@@ -540,7 +540,7 @@ class SimLoop(base_events.BaseEventLoop):
         for reference in self._tasks:
             task = reference()
             if task is not None and task._log_traceback:
-                self.unhandled.append(f"the exception of {task!r} was never taken")
+                self.unhandled.append(f"the exception of {task!r} was never retrieved")
                 task.exception()
         if self.unhandled:
             raise RunFailedError("; ".join(self.unhandled))

@@ -43,11 +43,9 @@ class SimSocket:
         self._remote = remote
 
     def getsockname(self) -> HostAndPort:
-        """Return the local address."""
         return self._local
 
     def getpeername(self) -> HostAndPort:
-        """Return the remote address."""
         if self._remote is None:
             raise connection_error(errno.ENOTCONN)
         return self._remote
@@ -144,7 +142,7 @@ class SimTransport(asyncio.Transport):
         self._is_connected = False
         self._in_flight: deque[_Segment] = deque()
         self._last_due = 0.0
-        self._window_used = 0  # bytes in flight or in the peer's inbox
+        self._window_used = 0  # bytes in flight or in the peer's read buffer
         self._write_buffer = bytearray()
         self._read_buffer = bytearray()
         self._closing = False
@@ -156,7 +154,7 @@ class SimTransport(asyncio.Transport):
         self._writing_paused = False
         self._high, self._low = _HIGH_WATER, _HIGH_WATER // 4
 
-    # --- end ----------------------------------------------------------------------------------
+    # --- opening and closing
 
     def start(self, protocol: asyncio.BaseProtocol) -> None:
         """Attach an asyncio protocol, and schedule ``connection_made`` and any received data."""
@@ -178,17 +176,14 @@ class SimTransport(asyncio.Transport):
         self._receive_soon()
 
     def set_protocol(self, protocol: asyncio.BaseProtocol) -> None:
-        """Set the asyncio protocol that receives this transport's data."""
         self._protocol = protocol
         self._is_buffered = isinstance(protocol, asyncio.BufferedProtocol)
 
     def get_protocol(self) -> asyncio.BaseProtocol:
-        """Return the asyncio protocol that receives this transport's data."""
         assert self._protocol is not None
         return self._protocol
 
     def is_closing(self) -> bool:
-        """Return whether the transport is closing or closed."""
         return self._closing
 
     def close(self) -> None:
@@ -220,7 +215,7 @@ class SimTransport(asyncio.Transport):
             code = connection_error(errno.ECONNRESET) if self._read_buffer else None
             self._send(b"", is_eof=code is None, error=code)
         self._read_buffer.clear()
-        if self._protocol is None:  # not started: no protocol to tell
+        if self._protocol is None:  # not started yet
             self._on_lost(self)
         else:
             self._soon(self._call_connection_lost, error)
@@ -236,7 +231,7 @@ class SimTransport(asyncio.Transport):
     def _soon(self, callback: Callable[..., object], *args: Any) -> None:
         self._loop.call_soon(callback, *args, context=self.context)
 
-    # --- writing ------------------------------------------------------------------------------
+    # --- writing
 
     def write(self, data: bytes | bytearray | memoryview) -> None:
         """Send bytes, and buffer those that exceed the simulated TCP window."""
@@ -261,7 +256,6 @@ class SimTransport(asyncio.Transport):
             self._call_protocol("pause_writing")
 
     def writelines(self, list_of_data: Iterable[bytes | bytearray | memoryview]) -> None:
-        """Send several buffers as one write."""
         self.write(b"".join(list_of_data))
 
     def write_eof(self) -> None:
@@ -277,15 +271,12 @@ class SimTransport(asyncio.Transport):
         return True
 
     def get_write_buffer_size(self) -> int:
-        """Return the number of buffered bytes that are not yet sent."""
         return len(self._write_buffer)
 
     def get_write_buffer_limits(self) -> tuple[int, int]:
-        """Return the low and high watermarks of the write buffer."""
         return self._low, self._high
 
     def set_write_buffer_limits(self, high: int | None = None, low: int | None = None) -> None:
-        """Set the watermarks that trigger ``pause_writing`` and ``resume_writing``."""
         if high is None:
             high = 4 * low if low is not None else _HIGH_WATER
         if low is None:
@@ -350,14 +341,12 @@ class SimTransport(asyncio.Transport):
                 }
             )
 
-    # --- reading ------------------------------------------------------------------------------
+    # --- reading
 
     def is_reading(self) -> bool:
-        """Return whether the transport is neither paused nor closing."""
         return not self._closing and not self._reading_paused
 
     def pause_reading(self) -> None:
-        """Stop passing received bytes to the protocol."""
         if self.is_reading():
             self._reading_paused = True
 
@@ -500,15 +489,12 @@ class SimServer(asyncio.AbstractServer):
         return () if self._is_closed else (SimSocket(self._address, None),)
 
     def get_loop(self) -> asyncio.AbstractEventLoop:
-        """Return the event loop that this simulated server runs on."""
         return self._network.loop
 
     def is_serving(self) -> bool:
-        """Return whether the server accepts connections."""
         return self._is_serving
 
     async def start_serving(self) -> None:
-        """Start accepting connections."""
         self._is_serving = not self._is_closed
 
     async def serve_forever(self) -> None:
@@ -536,12 +522,10 @@ class SimServer(asyncio.AbstractServer):
         await self._idle.wait()
 
     def close_clients(self) -> None:
-        """Close all accepted connections."""
         for transport in self._in_order():
             transport.close()
 
     def abort_clients(self) -> None:
-        """Abort all accepted connections."""
         for transport in self._in_order():
             transport.abort()
 
@@ -593,7 +577,7 @@ class Network:
         """Whether each arriving segment is reported as an event."""
         self._next_port = _FIRST_PORT
 
-    # --- listening and dialling ---------------------------------------------------------------
+    # --- Listening and connecting
 
     def listen(self, factory: Factory, host: str | None, port: int | None) -> SimServer:
         """Bind a port of a host, and return its server. Port 0 picks a free port.
@@ -702,17 +686,14 @@ class Network:
     # --- Per-segment decisions
 
     def arrival_time(self) -> float:
-        """Return when a TCP segment sent now would arrive, if no earlier segment delays it."""
         return self.loop.time() + self._delay()
 
     def merges(self) -> bool:
-        """Decide whether the next TCP segment is delivered together with the previous one."""
         return self.faults.merge > 0 and self._rng.random() < self.faults.merge
 
     def report_arrival(
         self, sender: SimTransport, count: int, *, is_eof: bool, sent_at: float
     ) -> None:
-        """Report to the simulation's ``on_event`` callback that a TCP segment was delivered."""
         if self.reports_arrivals:
             self._emit(
                 "net.landed",
@@ -780,7 +761,6 @@ class Network:
                 sender.transmit(b"", error=connection_error(errno.ECONNRESET))
 
     def reset_later(self, end: SimTransport) -> None:
-        """Notify a transport, after a delay, that its connection was reset."""
         if end.remote[0] in self._unreachable:
             return
         self.loop.call_at(
