@@ -1,4 +1,4 @@
-"""A generated life of one client and its gateway, for the device's queue and the browser's.
+"""A generated run of one offline client and its gateway, for the device's queue and the browser's.
 
 A seed chooses saves, lost and late requests, kills, backups and restores, releases on either side, bugs
 of the server, revoked access, and changes of user and tenant. The oracle is a list of what the user saved.
@@ -35,7 +35,7 @@ FIRST_MS = 1_700_000_000_000
 PREFIX = 2
 """The number of events that one request commits, so that short queues exceed it."""
 _active_bugs: list[str | None] = [None]
-"""The last is that of the request in progress. The oracle's own reads have none."""
+"""A stack whose top is the bug of the request in progress. The oracle's own reads have none."""
 
 
 def fail_in(place: str) -> None:
@@ -98,7 +98,7 @@ RELEASES = ((evolve0, [Paid0]), (evolve1, [Paid1]), (evolve2, [Paid2, Tipped]))
 
 @dataclass
 class Saved:
-    """What the user meant, and what the user has done about it since."""
+    """An event that the user saved, and its expected state."""
 
     number: int
     id: UUID
@@ -208,7 +208,7 @@ class Server:
         return landed, store, tills, app
 
     def prepare(self, body: bytes, login: Login) -> Callable[[], tuple[int, bytes]]:
-        """Return a function that delivers a request to the release and the rules of now."""
+        """Return a function that delivers a request, with the release and settings that are current now."""
         app = self._releases[self.release][-1]
         headers = {"tenant": login.tenant, "strict": str(self.is_strict)}
         headers |= {"user": login.user} if login.user else {}
@@ -406,7 +406,7 @@ class GatewayRun:
             self.restart()
 
     def sync_without_faults(self) -> None:
-        """On a good network, each name ends with no events or with a verdict that the user can act on."""
+        """Sync until each aggregate has no pending events, or a verdict that the user can act on."""
 
         def network(body: bytes) -> tuple[int, bytes]:
             response = self.server.prepare(body, self.queue)()
@@ -483,7 +483,7 @@ class GatewayRun:
                 assert one.number not in committed, f"{one} is committed, but shown as rejected"
 
     def finish(self) -> None:
-        """With the last release and all rights, every event that the user has kept must commit."""
+        """Check that every remaining event commits, given the last release and full access."""
         self.trace.append("finish")
         self.server.release, self.server.barred, self.server.is_strict = LAST_RELEASE, set(), False
         self.server.bug = None
@@ -519,4 +519,4 @@ COVERED = (
     *("wrong_user", "wrong_tenant", "unauthenticated", "kills", "restores", "late requests"),
     *("discarded", "saved again after its commit"),
 )
-"""What a test's seeds must reach."""
+"""The responses and situations that a test's seeds must reach."""

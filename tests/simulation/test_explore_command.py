@@ -14,7 +14,7 @@ def run(capsys, *arguments: str) -> tuple[int, str, str]:
 
 @pytest.fixture
 def broken(monkeypatch):
-    """A projection that does not look into its index."""
+    """Make projections ignore their stored responses."""
     view = MemoryProjection._view
     monkeypatch.setattr(
         MemoryProjection, "_view", lambda self, key, _id, domain: view(self, key, None, domain)
@@ -24,13 +24,13 @@ def broken(monkeypatch):
 def test_explore_prints_a_trace_and_a_replay_command_for_a_failed_run(capsys, broken):
     code, out, _ = run(capsys, "--seeds", "25", "--replicas", "3")
     assert code == 1
-    assert "\nwhat is wrong\n  a " in out
+    assert "\nviolations:\n  a " in out
     assert "expecting version" in out
     replay = out.strip().splitlines()[-1]
-    assert replay.startswith("replay it whole: python -m tests.simulation.fleet --seed ")
+    assert replay.startswith("replay with: python -m tests.simulation.fleet --seed ")
 
     arguments = replay.partition("python -m tests.simulation.fleet ")[2].split()
     code, whole, _ = run(capsys, *arguments)
     assert code == 1
-    assert whole.partition("what is wrong")[2].strip() in out
+    assert whole.partition("violations:")[2].strip() in out
     assert whole.count("\n") > out.count("s  replica-")

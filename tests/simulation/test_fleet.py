@@ -1,4 +1,4 @@
-"""Runs of the real code: clean over many seeds, repeatable, and worth their name."""
+"""The fleet simulation violates no invariant, reaches every coverage mark, and is deterministic."""
 
 import os
 import subprocess
@@ -17,12 +17,12 @@ pytestmark = pytest.mark.slow
 
 SEEDS = 30
 RARE = (37, 42, 44, 47, 56, 58, 67, 72, 98, 116, 517)
-"""Runs that went through what few others do."""
+"""Seeds that reach the rare coverage marks."""
 MANY = 2000
 
 
 def check_seeds(seeds: Iterable[int], **options) -> Counter[str]:
-    """Make runs and insist that nothing is wrong; returns the marks reached."""
+    """Assert that the runs have no violations. Return the number of runs that reached each mark."""
     marks: Counter[str] = Counter()
     for report in explore(seeds, **options):
         replay = f"python -m tests.simulation.fleet --seed {report.seed}"
@@ -33,7 +33,7 @@ def check_seeds(seeds: Iterable[int], **options) -> Counter[str]:
 
 def test_two_replica_simulations_violate_no_invariant_and_reach_every_tracked_edge_case():
     marks = check_seeds([*range(SEEDS), *RARE])
-    if set(ALL_MARKS) != set(marks):  # the runs have changed: they are searched for
+    if set(ALL_MARKS) != set(marks):  # the seeds in RARE are outdated
         marks += check_seeds(range(SEEDS, 10 * SEEDS))
     assert set(ALL_MARKS) == set(marks)
 
@@ -60,7 +60,7 @@ def test_thousands_of_simulated_runs_keep_the_invariants(replicas, engine, first
 
 
 def timeline(seed: int, engine: str = "memory") -> list[str]:
-    """Everything that happened in a run, to the microsecond."""
+    """Return the timeline of a run, with exact times."""
     result = simulate(draw(seed, engine=engine))
     exact = [f"{entry.at!r} {entry.host} {entry.what}" for entry in result.history.entries]
     return exact + format_timeline(result.history) + format_final_log(result.history)

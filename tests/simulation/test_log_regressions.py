@@ -34,7 +34,7 @@ SCANNING = RetryPolicy(
 
 
 class HookedLog(EmbeddedLog):
-    """A log of which a test may delay or watch one verb."""
+    """A log with hooks, with which a test can delay or observe a request."""
 
     async def before_info(self):
         """Called before each ``info``."""
@@ -162,14 +162,14 @@ async def retried_after_a_restart(step_ms):
 
 
 async def test_an_idempotency_key_expires_early_if_the_log_server_restarts_with_its_clock_ahead():
-    """The stated limit of the window: it is counted in the server's time, from life to life."""
+    """This is a documented limit, because the window is measured on the server's clock."""
     assert ResponseSource.ORIGINAL is await retried_after_a_restart(0)
     assert ResponseSource.ORIGINAL is await retried_after_a_restart(-86_400_000)
     assert ResponseSource.FRESH is await retried_after_a_restart(+86_400_000)
 
 
 async def retried_on_a_paused_host(span_s):
-    """What a replica makes of a copy that it was given before its host stood still for so long."""
+    """Return the source of the response to a retry whose host is paused before handling it."""
     log = EmbeddedLog(
         await open_sqlite(None, limits=Limits(), clock=simulated.sim_loop().clock("server"))
     )
@@ -184,7 +184,7 @@ async def retried_on_a_paused_host(span_s):
 
 
 async def test_a_retry_on_a_host_paused_beyond_the_idempotency_window_executes_again():
-    """The stated limit of the window (seed 6667): to lie there unread is to be sent that much later."""
+    """This is a documented limit. A retry that waits on a paused host equals one that is sent late."""
     window_s = RetryPolicy().window_s
     assert ResponseSource.ORIGINAL is await retried_on_a_paused_host(window_s / 2)
     assert ResponseSource.FRESH is await retried_on_a_paused_host(window_s * 2)

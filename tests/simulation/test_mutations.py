@@ -1,7 +1,7 @@
-"""Rules broken on purpose: a simulator that finds nothing proves nothing unless it finds these.
+"""The simulations detect every mutation.
 
-Each is tried at the seed at which it was caught last; if the runs have changed since, it is
-searched for. ``python -m tests.simulation.mutations`` prints new seeds.
+Each mutation is tried at its recorded seed, and then at others. ``python -m
+tests.simulation.mutations`` prints new seeds.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from tests.simulation.mutations.search import SEEDS_MAX, find_failing_seed
 from tests.simulation.mutations.table import MUTATIONS
 
 each = pytest.mark.parametrize("mutation", MUTATIONS, ids=lambda mutation: mutation.name)
-pytestmark = [pytest.mark.slow, pytest.mark.real_loop]  # runs bring a loop of their own
+pytestmark = [pytest.mark.slow, pytest.mark.real_loop]  # each run creates its own loop
 
 
 @each

@@ -1,4 +1,4 @@
-"""Two devices and a server under every fault: each queued event in the log exactly once, in order."""
+"""Under simulated faults, each event of an offline device commits exactly once and in order."""
 
 from collections import Counter
 
@@ -17,7 +17,7 @@ RESTORED = 60
 
 
 def check_seeds(seeds: range) -> Counter[str]:
-    """Make runs and insist that nothing is wrong; returns in how many each mark was reached."""
+    """Assert that the runs have no violations. Return the number of runs that reached each mark."""
     marks: Counter[str] = Counter()
     with collected_between_runs():
         for seed in seeds:
@@ -38,7 +38,7 @@ def test_every_event_queued_on_an_offline_device_commits_once_and_in_order():
 
 
 def check_seeds_with_restores(seeds: range) -> Counter[str]:
-    """Make runs whose devices are put back to backups; returns in how many each mark was reached."""
+    """Do the same as ``check_seeds``, with devices that are restored from backups."""
     marks: Counter[str] = Counter()
     for seed in seeds:
         outcome = simulate(seed, is_restored=True)
@@ -68,7 +68,6 @@ def test_thousands_of_simulations_of_offline_devices_violate_no_invariant():
 
 
 def has_violation(seeds: range) -> bool:
-    """An event is missing, doubled or out of place in one of the runs."""
     return any(find_violations(simulate(seed)) for seed in seeds)
 
 

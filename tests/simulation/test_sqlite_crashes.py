@@ -1,4 +1,4 @@
-"""The production store on a file whose machine dies: at each statement, and within each flush."""
+"""The SQLite store survives a crash at each statement, and a power cut during each flush."""
 
 from __future__ import annotations
 
@@ -30,14 +30,13 @@ Statements = list[tuple[str, DiskImage]]
 
 
 def fill(log: LogFile) -> None:
-    """Something to build on: a history of four aggregates by two clients."""
+    """Write four aggregates, with two clients."""
     log.fill(*(key(number) for number in range(4)), seqs=range(1, 70), clients=(A,))
     log.write(key(1), 1, client=B)
 
 
 def change_everything(log: LogFile) -> None:
-    """One group with every kind of row: batches of one and two parts, a new aggregate, a trim, a
-    delete, a second client, a payload of many pages."""
+    """Commit one group with every kind of change, including a payload of many pages."""
     parts = tuple(Part(key(number), (event(100),), ANY, True, True) for number in (0, 1))
     log.commit(
         Write(B, parts),
@@ -50,7 +49,7 @@ def change_everything(log: LogFile) -> None:
 
 
 def recover(image: DiskImage, path: Path) -> int:
-    """What the next life finds; the file it leaves must be sound to the last row."""
+    """Open a disk image as a restarted server would, audit the file, and return the log's position."""
     path.parent.mkdir()
     write_image(path, image)
     with opened(path) as log:
@@ -61,7 +60,7 @@ def recover(image: DiskImage, path: Path) -> int:
 
 @contextmanager
 def record_images(path: Path) -> Iterator[Statements]:
-    """Take the bytes of a log before each statement of the connections opened meanwhile."""
+    """Record the log's bytes before each statement, on connections that are opened in the block."""
     connect = sqlite3.connect
     images: Statements = []
 
@@ -78,7 +77,7 @@ def record_images(path: Path) -> Iterator[Statements]:
 
 
 def record_commit(path: Path) -> tuple[Statements, DiskImage]:
-    """Every moment of one commit, and the bytes after it."""
+    """Return the disk images before each statement of a commit, and the image after it."""
     with opened(path) as log:
         fill(log)
     with record_images(path) as images:

@@ -1,1 +1,1 @@
-"""The real server, client and storage under simulated faults. Start with explore.py."""
+"""A simulation of service replicas on one event log, under injected faults. Start with explore.py."""

@@ -1,4 +1,4 @@
-"""``make explore``: many simulated runs, each from a seed, and what must hold in all of them."""
+"""``make explore``: simulate one run for each seed, and check the invariants."""
 
 from __future__ import annotations
 
@@ -25,8 +25,6 @@ _LAST_STEPS: Final = 60
 
 
 class EngineChoice(StrEnum):
-    """Where the log of a run lies."""
-
     RANDOM = "random"
     MEMORY = "memory"
     SQLITE = "sqlite"
@@ -34,15 +32,13 @@ class EngineChoice(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class RunOptions:
-    """Which runs."""
-
     replicas: int = 0
-    """0: drawn by each seed."""
+    """With 0, the seed chooses."""
     engine: EngineChoice = EngineChoice.RANDOM
 
     @property
     def arguments(self) -> str:
-        """The same as options of the command line."""
+        """These options as command-line arguments."""
         return f"--replicas {self.replicas} --engine {self.engine.value}"
 
     def __str__(self) -> str:
@@ -51,7 +47,6 @@ class RunOptions:
         return f"{replicas} on {where}"
 
     def run(self, seeds: range, jobs: int) -> Iterator[RunReport]:
-        """Simulate the runs of these seeds."""
         from tests.simulation.fleet.parallel import explore_in_parallel
 
         jobs = jobs or os.cpu_count() or 1
@@ -60,7 +55,7 @@ class RunOptions:
         )
 
     def run_one(self, seed: int) -> RunResult:
-        """Simulate one run and keep everything that happened in it."""
+        """Simulate one run, and return its full history."""
         from tests.simulation.fleet.explore import simulate
         from tests.simulation.fleet.plan import draw
 
@@ -88,21 +83,20 @@ def explore(
     replicas: Annotated[
         int,
         typer.Option(
-            "--replicas", min=0, max=REPLICAS_MAX, help="Replicas of the fleet; 0: 2 to 5, drawn."
+            "--replicas", min=0, max=REPLICAS_MAX, help="Replicas; 0 for a random 2 to 5."
         ),
     ] = 0,
     engine: Annotated[
-        EngineChoice, typer.Option("--engine", help="Where the log lies.")
+        EngineChoice, typer.Option("--engine", help="The log's storage.")
     ] = EngineChoice.RANDOM,
-    jobs: Annotated[int, typer.Option("--jobs", min=0, help="Processes; 0 for one a core.")] = 0,
+    jobs: Annotated[int, typer.Option("--jobs", min=0, help="Processes; 0 for one per core.")] = 0,
     as_json: Annotated[bool, typer.Option("--json", help="Print JSON.")] = False,
 ) -> None:
-    """Run the real server, pool, loop and engine under simulated faults, and check what must hold.
+    """Run the production pool, command loop and engine under simulated faults, and check the invariants.
 
-    Every run has a fleet of replicas, callers that retry, lost responses, resets, crashes of the
-    server's machine in the middle of a flush, hosts that stop and clocks that step, all from its
-    seed. The first run in which something is wrong is printed as a timeline, with the command that
-    replays it; the exit code is then 1.
+    Each seed generates a fleet of replicas, callers that retry, and faults of the network, the disk and
+    the clocks. At the first violation, the command prints the timeline and how to replay it, and exits
+    with 1.
 
     Example: python -m tests.simulation.fleet --seeds 1000
     """
@@ -131,7 +125,7 @@ def explore(
         if failed is not None:
             typer.echo("")
             _print_timeline(failed, last=_LAST_STEPS)
-            typer.echo(f"\nreplay it whole: {_replay_command(failed.plan.seed, options)}")
+            typer.echo(f"\nreplay with: {_replay_command(failed.plan.seed, options)}")
     raise typer.Exit(0 if failed is None else 1)
 
 
@@ -164,7 +158,7 @@ def _timeline(result: RunResult, *, last: int | None) -> Iterator[str]:
     yield "the log at the end"
     for line in format_final_log(result.history) or ["nothing"]:
         yield f"  {line}"
-    yield "what is wrong" if result.violations else "nothing is wrong"
+    yield "violations:" if result.violations else "no violations"
     for violation in result.violations:
         yield f"  {violation.invariant.replace('_', ' ')}: {violation.message}"
 
@@ -172,13 +166,13 @@ def _timeline(result: RunResult, *, last: int | None) -> Iterator[str]:
 def _print_table(tally: Tally, start: int, options: RunOptions) -> None:
     from tests.simulation.fleet.checks.coverage import ALL_MARKS
 
-    verdict = "clean" if tally.failure is None else f"wrong in the run of seed {tally.failure.seed}"
+    verdict = "clean" if tally.failure is None else f"a violation at seed {tally.failure.seed}"
     typer.echo(f"{tally.runs} runs from seed {start}, {options}: {verdict}")
     typer.echo(
         f"{tally.runs / tally.took_s:.0f} runs/s, {tally.calls} calls, "
         f"{tally.virtual_s / 3600:.1f} h of virtual time in {tally.took_s:.1f} s"
     )
-    typer.echo("runs that went through")
+    typer.echo("runs that reached each coverage mark:")
     for mark in sorted(ALL_MARKS, key=lambda mark: -tally.marks[mark]):
         typer.echo(f"  {tally.marks[mark]:>7}  {mark}")
 

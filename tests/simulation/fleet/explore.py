@@ -1,4 +1,4 @@
-"""Make many runs, one a seed, and say what went wrong in which."""
+"""Simulates one run for each seed, and reports its violations."""
 
 from __future__ import annotations
 
@@ -18,26 +18,22 @@ from tests.simulation.fleet.simulated_run import SERVICE, SimulatedRun
 from tests.support.simulated.event_loop import SimLoop
 
 _HORIZON_S = 3600.0
-"""A run that takes longer in virtual time has something in it that never ends."""
+"""A run that takes more virtual time than this is stuck."""
 _COLLECT_EVERY = 5
-"""Runs between two collections of garbage. With a hundred of them a collection finds nothing in the
-processor's caches, and costs twice as much a run."""
+"""The runs between garbage collections. With 100, CPU cache misses double their cost per run."""
 
 _RUN_NUMBERS = count(1)
-"""Runs of this process."""
 
 
 class Violation(NamedTuple):
-    """One thing that is wrong."""
-
     invariant: str
-    """Its name, or ``the run ended with an error``."""
+    """The name of the invariant, or ``the run ended with an error``."""
     message: str
 
 
 @dataclass(slots=True)
 class RunResult:
-    """One run, and what is wrong with it."""
+    """The history of a run, and its violations."""
 
     plan: RunPlan
     history: History
@@ -46,12 +42,12 @@ class RunResult:
 
     @property
     def marks(self) -> frozenset[str]:
-        """The interesting states it went through."""
+        """The coverage marks that the run reached."""
         return marks_of(self.history)
 
 
 class RunReport(NamedTuple):
-    """What remains of a run after it has been checked."""
+    """A summary of a run, without its history."""
 
     seed: int
     violations: tuple[Violation, ...]
@@ -61,9 +57,9 @@ class RunReport(NamedTuple):
 
 
 def simulate(plan: RunPlan, *, reports_arrivals: bool = True) -> RunResult:
-    """Simulate one run to its end and check everything that must hold then.
+    """Simulate one run, and check the invariants.
 
-    ``reports_arrivals``: also record every arrival, for the timeline.
+    With ``reports_arrivals``, the history also records the arrival of each TCP segment.
     """
     collect_if_due()
     history = History(
@@ -85,7 +81,7 @@ def simulate(plan: RunPlan, *, reports_arrivals: bool = True) -> RunResult:
     begun_at = loop.time()
     try:
         loop.run(_run(plan, history))
-    except Exception as error:  # noqa: BLE001  # whatever it is, it is the finding
+    except Exception as error:  # noqa: BLE001  # any error is a violation
         result.violations.append(Violation("the run ended with an error", _describe(error)))
     else:
         result.violations += [
@@ -108,7 +104,7 @@ def explore(
     replicas: int | None = 2,
     engine: EngineName | None = "memory",
 ) -> Iterator[RunReport]:
-    """Make one run a seed, in order, and report on each. See ``plan.draw``."""
+    """Yield the report of each seed's run, in order. The options are those of ``plan.draw``."""
     with collected_between_runs():
         for seed in seeds:
             result = simulate(draw(seed, replicas=replicas, engine=engine), reports_arrivals=False)
@@ -124,9 +120,9 @@ def explore(
 
 @contextmanager
 def collected_between_runs() -> Iterator[None]:
-    """Within the block garbage is collected before a run begins, and never within one.
+    """Disable automatic garbage collection, so that it happens only in ``collect_if_due``.
 
-    What is there already is not looked at again and again. Within another such block: nothing.
+    Existing objects are frozen, so that they are not scanned repeatedly. Nested blocks have no effect.
     """
     if not gc.isenabled():
         yield
@@ -139,19 +135,19 @@ def collected_between_runs() -> Iterator[None]:
         yield
     finally:
         gc.enable()
-        if not was_frozen:  # otherwise what the application has frozen would be thawed too
+        if not was_frozen:  # the caller's frozen objects must stay frozen
             gc.unfreeze()
 
 
 def collect_if_due() -> None:
-    """A run is about to begin: see ``collected_between_runs``."""
+    """Collect garbage every few runs, if automatic collection is disabled."""
     if not next(_RUN_NUMBERS) % _COLLECT_EVERY and not gc.isenabled():
         gc.collect()
-        gc.freeze()  # what was imported meanwhile stays
+        gc.freeze()  # the survivors are mostly newly imported modules
 
 
 def _short_names(keys: Iterable[AggregateKey]) -> dict[AggregateKey, str]:
-    """A, B, C and so on; A1 behind Z."""
+    """Name the aggregates A to Z, then A1, B1 and so on."""
     return {
         key: chr(ord("A") + number % 26) + (str(number // 26) if number >= 26 else "")
         for number, key in enumerate(keys)
@@ -159,7 +155,7 @@ def _short_names(keys: Iterable[AggregateKey]) -> dict[AggregateKey, str]:
 
 
 def _shorten_keys(message: str, history: History) -> str:
-    """By the short names of aggregates."""
+    """Replace the aggregate keys in a message with their short names."""
     for key, name in history.names.items():
         message = message.replace(str(key), name)
     return message

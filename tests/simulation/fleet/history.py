@@ -1,4 +1,4 @@
-"""What happened in a run, in order: the only thing that invariants look at."""
+"""The record of a run, which is the only input of the invariants."""
 
 from __future__ import annotations
 
@@ -31,18 +31,17 @@ class TimelineEntry(NamedTuple):
 
 @dataclass(slots=True)
 class CallerRequest:
-    """One intent of one caller. Its retries are calls with the same event id."""
+    """A caller's request. All of its calls, including retries, have the same event id."""
 
     number: int
     event_id: EventId
     order: BankOrder
     began_at: float = 0.0
-    """When its first call began; the promised window is counted from here, which is the earliest
-    moment at which it can have landed."""
+    """The start of its first call, from which the caller counts the idempotency window."""
     _command: Command[Any, Any] | None = field(default=None, repr=False, compare=False)
 
     def command(self) -> Command[Any, Any]:
-        """What carries it out: a value, and the same one for every call."""
+        """Return the command for this request, which all of its calls share."""
         if self._command is None:
             self._command = command_of(self.order, self.event_id)
         return self._command
@@ -74,22 +73,22 @@ class RecordedCall:
     outcome: CommandOutcome[AccountResponse, int] | None = None
     """The loop's outcome, whether or not the caller received it. None if it was cancelled or interrupted."""
     writes: int = 0
-    """Writes it handed to the log."""
+    """The number of writes that it sent."""
     is_resent: bool = False
-    """One of its writes was resent without its knowledge, and it has only the second response."""
+    """Whether the pool resent one of its writes, and returned only the second response."""
     deadline_at: float = math.inf
-    """No request to the log on its behalf may last longer."""
+    """The time by which each of its requests to the log must time out."""
     is_after_faults: bool = False
-    """Made at the end, when nothing goes wrong and nothing is late any more."""
+    """Whether it began after all faults and delays had ended."""
 
     @property
     def done(self) -> Done[AccountResponse] | None:
-        """Its success, if it succeeded."""
+        """The outcome, if it is a success."""
         return self.outcome if isinstance(self.outcome, Done) else None
 
 
 class BalanceRead(NamedTuple):
-    """One plain read of one account through a replica."""
+    """A read of one account through a replica."""
 
     key: AggregateKey
     replica: str
@@ -110,21 +109,20 @@ class ForeignEvent(NamedTuple):
 
 @dataclass(slots=True)
 class WriterOperation:
-    """One operation of a writer."""
+    """One operation of a random writer."""
 
     request: Write | Trim | Delete
     is_acknowledged: bool = False
-    """It heard that it was done."""
 
 
 @dataclass(slots=True)
 class FinalLog:
-    """What the log holds at the end."""
+    """The contents of the log at the end of a run."""
 
     batches: dict[AggregateKey, tuple[Batch, ...]] = field(default_factory=dict)
     feed: tuple[FeedEntry, ...] = ()
     file_rows: Mapping[bytes, Sequence[BatchRow]] | None = None
-    """The same batches as the rows of the file, by packed key; None if the log was in memory."""
+    """The batches as read directly from the file, by packed key. ``None`` if the log was in memory."""
     operations: Sequence[LogChange] = ()
     """Every committed change of the random writers' aggregates, in order, readable or not."""
     _cache: dict[tuple[AggregateKey, UUID], tuple[tuple[Batch, ...], dict[int, list[Batch]]]] = (
@@ -132,7 +130,7 @@ class FinalLog:
     )
 
     def batches_by_event_id(self, key: AggregateKey, client_id: UUID) -> dict[int, list[Batch]]:
-        """The batches of one client on one aggregate, by the event ids they carry."""
+        """Return one client's batches on an aggregate, by event id."""
         batches = self.batches.get(key, ())
         cached = self._cache.get((key, client_id))
         if cached is not None and cached[0] is batches:
@@ -160,7 +158,7 @@ class History:
         """The client id of the fleet."""
         self.window_s = window_s
         self.names = names
-        """Short names of the accounts, for people."""
+        """The short names of the aggregates, for messages."""
         self.entries: list[TimelineEntry] = []
         self.requests: list[CallerRequest] = []
         self.calls: list[RecordedCall] = []
@@ -170,7 +168,7 @@ class History:
         self.random_writes: list[WriterOperation] = []
         self.final_log = FinalLog()
         self.violations: list[str] = []
-        """What was seen to be wrong at the step at which it went wrong."""
+        """The violations that were detected during the run."""
         self.now: Callable[[], float] = float
         """The loop's time; set when the run begins."""
 
@@ -187,24 +185,20 @@ class History:
         return on_event
 
     def begin(self, request: CallerRequest, replica: str, *, is_after_faults: bool) -> RecordedCall:
-        """Open the record of a call."""
+        """Record the start of a call."""
         call = RecordedCall(
             len(self.calls) + 1, request, replica, self.now(), is_after_faults=is_after_faults
         )
         if not request.began_at:
             request.began_at = self.now()
-        self.add_call(call)
+        self.calls.append(call)
+        self._calls_of.setdefault(request.event_id.int, []).append(call)
         return call
 
-    def add_call(self, call: RecordedCall) -> None:
-        """Add the record of a call."""
-        self.calls.append(call)
-        self._calls_of.setdefault(call.request.event_id.int, []).append(call)
-
     def calls_of(self, event_id: EventId) -> list[RecordedCall]:
-        """Every call made under one event id."""
+        """Return all calls with an event id."""
         return self._calls_of.get(event_id.int, [])
 
     def batches_of(self, key: AggregateKey, event_id: EventId) -> list[Batch]:
-        """The fleet's batches on an aggregate that carry an event id."""
+        """Return the fleet's committed batches on an aggregate that contain an event id."""
         return self.final_log.batches_by_event_id(key, self.service).get(event_id.int, [])

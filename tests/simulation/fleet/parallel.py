@@ -24,16 +24,16 @@ def explore_in_parallel(
     replicas: int | None = 2,
     engine: EngineName | None = "memory",
 ) -> Iterator[RunReport]:
-    """``explore`` on ``jobs`` processes. See ``distribute``."""
+    """Run ``explore`` on ``jobs`` processes."""
     work = partial(explore, replicas=replicas, engine=engine)
     yield from distribute(seeds, work, jobs=jobs, size=_CHUNK_SIZE)
 
 
 def distribute(seeds: range, work: SeedsWork, *, jobs: int, size: int) -> Iterator[RunReport]:
-    """Run ``work`` on ``jobs`` processes, ``size`` seeds at once. Reports come as they are ready.
+    """Run ``work`` on ``jobs`` processes in chunks of ``size`` seeds, and yield reports as they finish.
 
-    With one job no process is started, and reports come in the order of the seeds. Stop iterating,
-    and what has not begun is not begun any more.
+    With one job, it runs in this process. Closing the iterator cancels the chunks that have not
+    started.
     """
     if jobs == 1 or len(seeds) <= size:
         yield from work(seeds)

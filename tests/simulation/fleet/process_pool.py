@@ -13,7 +13,7 @@ from contextlib import contextmanager
 
 @contextmanager
 def worker_processes(jobs: int) -> Iterator[ProcessPoolExecutor]:
-    """Start ``jobs`` processes. What has not begun when the block ends is not begun any more."""
+    """Start ``jobs`` processes. Work that has not started by the end of the block is cancelled."""
     workers = ProcessPoolExecutor(
         jobs, mp_context=multiprocessing.get_context("spawn"), initializer=_initialize_worker
     )
@@ -24,7 +24,7 @@ def worker_processes(jobs: int) -> Iterator[ProcessPoolExecutor]:
 
 
 def _initialize_worker() -> None:
-    """As in ``collected_between_runs``, for the whole process; and end it with its parent."""
+    """Disable automatic garbage collection like ``collected_between_runs``, and watch the parent."""
     gc.collect()
     gc.freeze()
     gc.disable()
@@ -32,7 +32,7 @@ def _initialize_worker() -> None:
 
 
 def _exit_with_parent() -> None:
-    """A parent that is killed cannot end its workers, and they would wait for work indefinitely."""
+    """Exit when the parent dies. A killed parent cannot stop its workers."""
     parent = multiprocessing.parent_process()
     assert parent is not None
     parent.join()

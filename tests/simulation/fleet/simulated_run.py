@@ -1,8 +1,7 @@
-"""One simulated run: a server on the real engine, pools, loops and projections, and callers that retry.
+"""One simulated run of a server, a fleet of replicas, and callers that retry.
 
-It has three parts. First callers call while faults happen. Then the faults end, and what is still
-on its way arrives. Last, every request is made once more without faults, because that is the
-promise: the same key gets the original response, on any replica.
+First, the callers send requests while faults are injected. Then the faults end, and delayed messages
+arrive. Finally, each request is sent again, and must get its original response on any replica.
 """
 
 from __future__ import annotations
@@ -41,7 +40,7 @@ from tests.support.simulated.event_loop import on_host, sim_loop
 
 SERVICE: Final = UUID("5e771ce0-0000-4000-8000-000000000001")
 _RECORDED_LATER: Final = {"crash_server", "fail_flush", *CommitFault}
-"""Faults that are recorded when they happen: at the next flush, if there is one."""
+"""The faults that are recorded when they take effect, instead of when they are injected."""
 _LATE_S: Final = 60.0
 """Long enough for the last stalled segment to arrive and the last idle connection to be dropped."""
 
@@ -56,7 +55,7 @@ class SimulatedRun:
         self._rng = sim_loop().stream("world")
         self._replicas: list[SimulatedReplica] = []
         self._over: asyncio.Future[bool] = sim_loop().create_future()
-        """The part with faults is over."""
+        """Completes when the phase with faults ends."""
         self._disk = Disk(plan.engine, plan.limits, rng=sim_loop().stream("disk"))
         self._server = RestartingServer(
             self._disk,
@@ -67,7 +66,7 @@ class SimulatedRun:
         )
 
     async def run(self) -> None:
-        """Go through the three parts, then read the log."""
+        """Run all phases, and then read the final log."""
         history, plan = self._history, self._plan
         history.now = sim_loop().time
         try:
@@ -102,7 +101,7 @@ class SimulatedRun:
         )
 
     def _collect_changes(self, file: FileContents | None) -> None:
-        """Take what was committed to the writers' aggregates as the truth: from the file if there is one."""
+        """Check the file, if there is one, and collect the changes of the random writers' aggregates."""
         final_log, expected_log, writer_keys = (
             self._history.final_log,
             self._disk.expected_log,
@@ -123,7 +122,7 @@ class SimulatedRun:
         }
         final_log.operations = [position[at] for at in sorted(position)]
 
-    # --- with faults ----------------------------------------------------------------------------
+    # --- With faults
 
     async def _run_with_faults(self) -> None:
         async with asyncio.TaskGroup() as others:
@@ -186,9 +185,9 @@ class SimulatedRun:
         return call
 
     def _is_within_window(self, request: CallerRequest) -> bool:
-        """A call begun now ends within the time that the request's key was promised.
+        """Return whether a call that starts now ends within the request's idempotency window.
 
-        A key used for another request too is remembered from its first use on, and no longer.
+        If several requests share a key, the window starts at its first use.
         """
         requests = [one for requests in self._plan.callers for one in requests]
         uses = [one.began_at for one in requests if one.event_id == request.event_id]
@@ -234,8 +233,8 @@ class SimulatedRun:
             case "wall_step":
                 step_ms = rng.choice((1_000, 60_000, 86_400_000)) * rng.choice((-1, 1))
                 if host == HOST and self._plan.can_crash:
-                    # The stated limit of the window: it is counted in server time, so a server that
-                    # starts again with its clock put forward makes every key look older by that.
+                    # The window is measured in server time, so a restart with the clock set forward
+                    # expires keys early. That is a documented limit.
                     step_ms = -abs(step_ms)
                 sim_loop().clock(host).step_wall(step_ms)
             case "reset_host":
@@ -265,7 +264,7 @@ class SimulatedRun:
         if self._server.gate is not None:
             self._server.gate.slow_s = span_s
 
-    # --- without --------------------------------------------------------------------------------
+    # --- After the faults
 
     async def _run_without_faults(self) -> None:
         sim_loop().stop_faults()
@@ -277,7 +276,7 @@ class SimulatedRun:
         await self._retry_all_requests()
         await asyncio.sleep(_LATE_S)
         if self._plan.policy.scan_horizon_s is not None:
-            # Most windows are over now; the log still knows.
+            # Most windows have ended, so these retries must be found by scanning the log.
             await self._retry_all_requests(is_after_faults=True)
         await self._rng.choice(self._replicas).call(self._create_request(), is_after_faults=True)
         for replica in self._replicas:
@@ -292,7 +291,7 @@ class SimulatedRun:
                 )
 
     def _create_request(self) -> CallerRequest:
-        """A new one: whatever happened, the log goes on."""
+        """Create a new request, to show that the log still accepts writes."""
         number = len(self._history.requests) + 1
         order = Deposit(self._rng.choice(self._plan.accounts), 1)
         request = CallerRequest(number, EventId(UUID(int=self._rng.getrandbits(127) | 1)), order)
@@ -309,7 +308,7 @@ class SimulatedRun:
                     )
 
     async def _read_log(self) -> FinalLog:
-        """What is on the disk, read by a new engine."""
+        """Read the whole log with a new engine."""
         engine = await self._disk.open(clock=sim_loop().clock("auditor"), on_event=ignore_event)
         try:
             return await self._read(EmbeddedLog(engine))

@@ -14,18 +14,15 @@ if TYPE_CHECKING:
 
 @dataclass(slots=True)
 class Tally:
-    """What many runs came to."""
-
     runs: int = 0
     calls: int = 0
     virtual_s: float = 0.0
     took_s: float = 0.0
     marks: Counter[str] = field(default_factory=Counter)
     failure: RunReport | None = None
-    """The first run in which something was wrong."""
+    """The first run with a violation."""
 
     def add(self, report: RunReport) -> None:
-        """Count one run."""
         self.runs += 1
         self.calls += report.calls
         self.virtual_s += report.virtual_s
@@ -35,7 +32,7 @@ class Tally:
 
 
 def show_progress(reports: Iterable[RunReport], total: int, marks: int) -> Iterator[RunReport]:
-    """Show a bar on standard error, if that is a terminal. ``marks``: how many situations there are."""
+    """Show a progress bar if standard error is a terminal. ``marks`` is the number of coverage marks."""
     from rich.console import Console
     from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn
 

@@ -1,4 +1,4 @@
-"""A history as readable lines: who did what, when, and with which result."""
+"""Formats a history as a readable timeline."""
 
 from __future__ import annotations
 
@@ -35,14 +35,14 @@ _TEMPLATES: Final = {
     "net.unanswered": "a connection attempt to {to} hangs",
     "fault.wall_step": "the wall clock steps",
     "fault.reset_host": "every connection is reset",
-    "fault.slow_flush": "flushes change their pace",
+    "fault.slow_flush": "the delay of flushes changes",
     "fault.pause_host": "the host stops",
-    "engine.busy": "has no room for a write: {parts}",
+    "engine.busy": "rejects a write as busy: {parts}",
     "engine.reported_unknown": "reports a committed write as unknown",
     "host.resumed": "the host resumes",
     "disk.full": "the disk is full",
     "disk.unknown_lost": "an I/O error at COMMIT; nothing is stored",
-    "disk.unknown_stored": "an I/O error at COMMIT; it is stored all the same",
+    "disk.unknown_stored": "an I/O error at COMMIT; the changes are stored",
     "disk.crash_before": "the machine dies before the flush",
     "disk.crash_torn": "the machine dies within the flush",
     "disk.crash_after": "the machine dies after the flush",
@@ -78,7 +78,7 @@ def format_timeline(history: History, *, last: int | None = None) -> list[str]:
 
 
 def format_final_log(history: History) -> list[str]:
-    """What the log held at the end, one line a batch."""
+    """Return one line for each event in the final log."""
     return [
         f"{history.names[key]} version {batch.version}: sequence {event.client_seq}, "
         f"event id {str(event.event_id)[:8]}, {event.value.decode(errors='backslashreplace')}, "
@@ -104,7 +104,7 @@ def _format_entry(entry: TimelineEntry, names: Mapping[AggregateKey, str]) -> st
         case "log.duplicated":
             return f"{prefix}{fields['reason']}: writes again {_parts(fields['parts'], names)}"
         case "engine.received":
-            return f"takes a write: {_parts(fields['parts'], names)}"
+            return f"receives a write: {_parts(fields['parts'], names)}"
         case "log.wrote":
             detail = fields.get("detail")
             return f"{prefix}write returned {fields['response']}" + (
@@ -160,7 +160,7 @@ def _parts(parts: object, names: Mapping[AggregateKey, str]) -> str:
 def _outcome(outcome: object) -> str:
     match outcome:
         case None:
-            return "cut off"
+            return "interrupted"
         case Done() if not all(isinstance(one, AccountResponse) for one in outcome.results):
             responses = ", ".join(str(one) for one in outcome.results)
             return f"Done, {outcome.source.value}: {responses}"

@@ -1,6 +1,5 @@
-"""Rules broken on purpose: each is switched off for the length of a run, and must be caught.
+"""Injected bugs that the simulations must detect.
 
-A simulator that finds nothing proves nothing unless it finds these. The product knows nothing of
-it: functions are replaced from here, and put back. Start with mutation.py (what one is), then
-table.py (all of them).
+A mutation patches Landed's functions for the duration of a run. mutation.py defines the type, and
+table.py lists all mutations.
 """

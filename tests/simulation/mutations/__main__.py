@@ -1,4 +1,4 @@
-"""Break each rule on purpose, and say how it is caught: python -m tests.simulation.mutations --help"""
+"""Find a seed that detects each mutation: python -m tests.simulation.mutations --help"""
 
 import typer
 

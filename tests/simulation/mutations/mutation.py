@@ -1,4 +1,4 @@
-"""What a mutation is: one rule, the few lines that break it, and the check that notices."""
+"""A mutation consists of a rule, a patch that breaks it, and the invariant that detects the patch."""
 
 from __future__ import annotations
 import __future__
@@ -13,14 +13,14 @@ from unittest.mock import patch
 
 
 class Swap:
-    """Puts other functions in the place of the product's, until the block is over."""
+    """A set of patches that are undone when the stack closes."""
 
     def __init__(self, stack: ExitStack) -> None:
         self._stack = stack
 
     @staticmethod
     def original(owner: Any, name: str) -> Any:
-        """What the product has there."""
+        """Return the current value of an attribute, so that its replacement can call it."""
         return getattr(owner, name)
 
     def __call__(self, owner: Any, name: str, new: Any) -> None:
@@ -48,20 +48,20 @@ class Mutation:
     """One rule, and how it is broken."""
 
     name: str
-    """A word for it, unique; made of the name of the function that breaks it."""
+    """A unique name, derived from that of the ``apply`` function."""
     rule: str
     """The rule that is switched off, as a sentence."""
     patch: str
     """What the broken code does instead, in one line."""
     caught_by: str
-    """The invariant that must be broken by it."""
+    """The invariant that must fail."""
     simulation: Simulation
-    """The runs in which it is hunted."""
+    """The kind of run that detects it."""
     apply: ApplyMutation
 
     @contextmanager
     def applied(self) -> Iterator[None]:
-        """Within the block the rule does not hold. In one thread of one process only."""
+        """Apply the patch within the block. It does not reach other processes."""
         with ExitStack() as stack:
             self.apply(Swap(stack))
             yield
@@ -74,7 +74,7 @@ def mutation(
     caught_by: str,
     simulation: Simulation,
 ) -> Callable[[ApplyMutation], Mutation]:
-    """Make a mutation of the function that breaks the rule."""
+    """Return a decorator that turns a patching function into a ``Mutation``."""
 
     def make(apply: ApplyMutation) -> Mutation:
         return Mutation(

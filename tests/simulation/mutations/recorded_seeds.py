@@ -1,7 +1,7 @@
-"""The seeds at which broken rules were caught last: tests try them first, and search if they must.
+"""A seed that detects each mutation. The tests try it first, and search only if it no longer does.
 
-A run is a function of its seed and of the explorer's code, so a change of the explorer may make a
-seed useless. ``python -m tests.simulation.mutations NAME`` prints a new one.
+A change to a simulation can change the run of a seed. ``python -m tests.simulation.mutations NAME``
+prints a new one.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Rules of the response index, broken: it moves with the cursor, and lives for the window."""
+"""Mutations of the index of stored responses, which must follow the cursor and last for the window."""
 
 from __future__ import annotations
 

@@ -11,7 +11,7 @@ from tests.simulation.mutations.mutation import Mutation
 from tests.simulation.mutations.table import MUTATIONS
 
 SEEDS_MAX: Final = 1_000
-"""Runs in which a broken rule must be noticed."""
+"""The number of runs within which a mutation must be detected."""
 
 
 def find_failing_seed(mutation: Mutation, seeds: Iterable[int] = range(SEEDS_MAX)) -> int | None:

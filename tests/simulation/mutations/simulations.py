@@ -19,26 +19,25 @@ from tests.support.simulated.faults import NO_FAULTS
 
 
 def _two_replicas(seed: int) -> RunPlan:
-    """The fleet in which a rule is broken: what one of these cannot show needs another ground."""
     return draw(seed, replicas=2, engine="memory")
 
 
 def _on_a_file(seed: int) -> RunPlan:
-    """The same fleet, with its log in a file."""
     return draw(seed, replicas=2, engine="sqlite")
 
 
 def _with_power_cuts(seed: int) -> RunPlan:
-    """The log is in a file, and the only fault of its machine is a power cut during a flush."""
+    """Return a plan on a file, whose only host fault is a power cut during a flush."""
     return replace(
         _on_a_file(seed), host_faults=("crash_torn",), fault_interval_s=0.02, can_crash=True
     )
 
 
 def _beside_a_foreign_writer(seed: int) -> RunPlan:
-    """Two callers with one request each on one account, lost requests, and a foreign writer.
+    """Return a plan with two requests on one account, lost requests, and a foreign writer.
 
-    Its sequence and event id seldom equal a contested one of the fleet's; with so few requests they do.
+    With so few requests, the foreign writer is likely to use the same sequence and event id as the
+    fleet.
     """
     plan = _two_replicas(seed)
     account = plan.accounts[0]
@@ -65,7 +64,7 @@ def _beside_a_foreign_writer(seed: int) -> RunPlan:
 
 
 def _on_one_slow_aggregate(seed: int) -> RunPlan:
-    """Both random writers at one aggregate, so that their changes share slow commits, which often fail."""
+    """Return a plan whose random writers share one aggregate, with slow commits that often fail."""
     plan = _two_replicas(seed)
     return replace(
         plan,
@@ -79,7 +78,7 @@ def _on_one_slow_aggregate(seed: int) -> RunPlan:
 
 
 def _with_guarantors(seed: int) -> RunPlan:
-    """Callers that hardly pause, and whose withdrawals depend on each other's accounts."""
+    """Return a plan whose callers rarely pause, and guarantee each other's withdrawals."""
     plan = add_guarantors(_two_replicas(seed), Random(seed))
     return replace(plan, pause_s=0.01, writer_keys=())
 

@@ -1,4 +1,4 @@
-"""All mutations, in the order in which a reader wants them."""
+"""The list of all mutations."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Broken rules of webhooks, jobs, effects, outboxes and operations, which the model test must detect."""
+"""Mutations of webhooks, jobs, effects, outboxes and operations, which the model test must detect."""
 
 from __future__ import annotations
 
@@ -315,7 +315,7 @@ def done_is_unordered(swap: Swap) -> None:
     swap.edit(state_changes._done_task, "order_key=effect.order_key", "order_key=None")
 
 
-@_rule("A finished effect wakes its successor", "the successor sleeps on", _ENDS)
+@_rule("A finished effect wakes its successor", "the successor keeps waiting", _ENDS)
 def successor_not_woken(swap: Swap) -> None:
     swap.edit(ordering.wake_successors, "for effect in ordered:", "for effect in ():")
 
@@ -535,7 +535,7 @@ def first_attempts_are_unordered(swap: Swap) -> None:
     swap(receipts, "first_attempt_positions", lambda db, stored: {})
 
 
-@_rule("A webhook that fails steps aside", "it keeps its place", _ENDS)
+@_rule("A failed webhook does not block later ones", "it keeps its place", _ENDS)
 def failed_event_keeps_its_place(swap: Swap) -> None:
     swap.edit(tasks._error_values, "null()", "tasks.c.order_key")
 

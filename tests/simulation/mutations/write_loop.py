@@ -1,4 +1,4 @@
-"""Rules of the write loop, the pool and the ownership check, broken."""
+"""Mutations of the write loop, the pool and the ownership check."""
 
 from __future__ import annotations
 

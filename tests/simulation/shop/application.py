@@ -278,9 +278,9 @@ class Shop:
         return (Call(*arguments),) if "batch" in self.app.get(work.function).options else arguments
 
     def _enqueue_keyless(self, db: Any, work: Work, cause: object, options: Any) -> Calls:
-        """Enqueue an effect with ``key=None``, and return its handle unless the call was undone.
+        """Enqueue an effect with ``key=None``, and return its handle unless the call was rolled back.
 
-        The model knows one effect per work. A call for another cause must be new, and is then undone.
+        The model has one effect per ``Work``. A call for another cause must be new, and is then rolled back.
         """
 
         def later(**given: Any) -> Any:

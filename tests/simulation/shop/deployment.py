@@ -1,4 +1,4 @@
-"""The processes of a run: their start, their end, and a supervisor that replaces the dead."""
+"""Starts and stops the processes of a run, and replaces those that die."""
 
 from __future__ import annotations
 

@@ -31,9 +31,7 @@ def shrink(
     scenario: Scenario, invariant: str, database: Database, runs_max: int = SHRINK_RUNS_MAX
 ) -> Scenario:
     """Return the simplest scenario found that still violates an invariant."""
-    if (
-        scenario.app.is_ordinary
-    ):  # without one of its steps or options, it may rightly need an operator
+    if scenario.app.is_ordinary:  # a simpler version may really need an operator
         return scenario
     position, unchanged = 0, 0
     for _ in range(runs_max):

@@ -70,7 +70,7 @@ def generate(seed: int) -> Scenario:
     app = generator.app
     scenario = _choose_sender(_add_controls(Scenario(app, tuple(generator.steps()), seed)))
     scenario = _add_batches(_loosen_guarantees(scenario))
-    # This number, too, leaves the recorded seeds that are hardest to find unchanged.
+    # This constant was chosen so that the rarest recorded seeds keep their scenarios.
     rng = Random(f"routine 78889 {seed}")
     draw = rng.random()
     if draw < 0.1:
@@ -108,7 +108,7 @@ def _add_batches(scenario: Scenario) -> Scenario:
 
 def _loosen_guarantees(scenario: Scenario) -> Scenario:
     """Give some scenarios ``atomic=False``, ``key=None``, early commits, and calls for keys that have ended."""
-    # This number leaves the scenarios of the recorded seeds that are hardest to find unchanged.
+    # This constant was chosen so that the rarest recorded seeds keep their scenarios.
     rng, app = Random(f"guarantees 184681 {scenario.seed}"), scenario.app
     if rng.random() >= 0.4:
         return scenario

@@ -106,13 +106,13 @@ class Oracle:
         return [fact for fact in found if first.number < fact.number < last.number]
 
     def excuse_if_repeated_by_client(self, work: Work, count: int) -> None:
-        """Note that a client repeats a request that a restore has lost. Landed cannot know that."""
+        """Record that a client repeats a request that a restore has lost. Landed cannot know that."""
         for fact in self._find("enqueued", with_lost=True):
             if fact.is_lost and work.item <= fact.work.item < work.item + count:
                 self._history.record("excused", fact.work.of("event"))
 
     def excuse_if_redelivered_too_late(self, work: Work) -> None:
-        """Note that a lost event without a time arrives after an operator has declared all recovered."""
+        """Record that a lost event without a timestamp arrives after the restore's incident was closed."""
         restored = max((fact.number for fact in self._find("restored")), default=0)
         is_closed = any(
             f.kind == "lost_events" and f.number > restored for f in self._find("resolved")
@@ -154,7 +154,7 @@ class Oracle:
             yield from (f"a request {fact.summary}" for fact in self._find("shown_request")[:1])
 
     def _causes(self, work: Work, *, with_lost: bool = False) -> int:
-        """Return how many separate jobs or messages the application has requested, or notices have come."""
+        """Return the number of distinct jobs or messages that were enqueued, or of change notices."""
         if work.kind == "handler" and self._has_notices:
             return len(self._find("delivered", work.of("event")))
         found = self._find("enqueued", work, with_lost=with_lost)
@@ -190,7 +190,7 @@ class Oracle:
         return any(one and not one.is_atomic for one in functions)
 
     def _count_interruptions(self) -> int:
-        """Return how often a function's own commit may have lacked Landed's record of it."""
+        """Count the kills and freezes, which can separate a function's commit from Landed's record of it."""
         kills = sum(bool(fact.was_killed) for fact in self._find("ended")[:-1])
         return kills + sum(fact.fault == "freeze" for fact in self._find("sent"))
 
@@ -432,7 +432,7 @@ class Oracle:
 
     def _paused_work_does_not_begin(self) -> Iterator[str]:
         if any(fact.change in ("rename", "api") for fact in self._find("deployed")):
-            return  # that is another function
+            return  # the pause does not apply to the new identity
         ends = [*self._find("resumed", with_lost=True), *self._find("restored")]
         for pause in self._find("paused", with_lost=True):
             end = min((fact.number for fact in ends if fact.number > pause.number), default=inf)
@@ -581,7 +581,7 @@ class Oracle:
         for id in event.handlers:
             work = event.work.of(id)
             versions = [process.shop.app.get(id) for process in self._deployment.processes]
-            # An event steps aside if a worker does not know its handler.
+            # An event leaves the order if a worker does not know its handler.
             is_stable = all(versions) and len({version.name for version in versions}) == 1
             if (
                 is_stable
@@ -644,7 +644,7 @@ class Oracle:
             limits = [fact.retries for fact in kills]
             if self._find("retried", work) or self._find("replayed") or self._find("restored"):
                 continue
-            # A crash may be another task's fault, so two are always forgiven.
+            # A crash may be another task's fault, so the first two are always retried.
             tasks = max(1, self._causes(work))
             if kills and None not in limits and len(kills) > tasks * max(max(limits) + 1, 3):
                 yield f"{work} killed its worker {len(kills)} times with retries={max(limits)}"

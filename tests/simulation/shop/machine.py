@@ -29,7 +29,7 @@ from sqlalchemy.engine.default import DefaultDialect
 from tests.support.simulated import SimLoop, on_host, this_host
 
 EPOCH_S: Final = 1_800_000_000
-"""The wall clock, less the loop's time."""
+"""The offset of the wall clock from the loop's time."""
 _THREAD_DELAY_S: Final = 0.002
 _WRITES: Final = ("INSERT", "UPDATE", "DELETE")
 
@@ -50,7 +50,7 @@ class Host:
     tasks: dict[asyncio.Task[Any], None] = field(default_factory=dict)
     blocked: dict[_Waiter, None] = field(default_factory=dict)
     commits_left: int | None = None
-    """The process dies at this many more commits of a write."""
+    """The number of commits with a write until the process is killed."""
     dies_after_commit: bool = False
     has_written: bool = False
 
@@ -267,7 +267,7 @@ class Machine(SimLoop):
         self._start(run)
 
     def _select(self, real: Any, selector: Any, timeout: float | None = None) -> Any:
-        """Never return to a thread that listens on a socket, as workers also poll. A driver waits briefly."""
+        """Block a listening thread permanently, since workers also poll. A driver's short wait is real."""
         is_listening = timeout is None or timeout >= 1
         return self._block(_Waiter(self), None) if is_listening else real(selector, timeout)
 
@@ -285,7 +285,7 @@ class Machine(SimLoop):
             cursor.connection.commit()
             self.outage_until_s, self.outage_at_insert_s = self.now_s() + self.outage_at_insert_s, 0
         if self.now_s() < self.outage_until_s:
-            error = dialect.loaded_dbapi.OperationalError("the database is away")
+            error = dialect.loaded_dbapi.OperationalError("the database is unavailable")
             if isinstance(error, sqlite3.Error):
                 error.sqlite_errorname = "SQLITE_IOERR"
             raise error

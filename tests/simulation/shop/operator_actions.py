@@ -232,7 +232,7 @@ class Operator:
                     return
 
     async def resolve_all(self, incidents: list[Json]) -> int:
-        """Take the most constructive action that is true of each incident. Return how many."""
+        """Take the first justified action of ``_PREFERRED`` on each incident, and return the count."""
         offers = self._offers(incidents, is_careless=False)
         offers = [offer for offer in offers if offer[1]["action"] in _PREFERRED]
         chosen: dict[str, tuple[Json, Json]] = {}
@@ -260,9 +260,8 @@ class Operator:
 
     async def _resolve(self, incident: Json, option: Json, *, repeats: bool) -> None:
         action, works, history = option["action"], incident["works"], self._history
-        if members := incident.get(
-            "members"
-        ):  # an action on a group skips those that do not offer it
+        # An action on a group skips the members that do not offer it.
+        if members := incident.get("members"):
             works = [
                 one["works"][0]
                 for one in members

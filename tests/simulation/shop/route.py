@@ -1,4 +1,4 @@
-"""A route with ``once``, in FastAPI or Flask, during which the database can go away."""
+"""A route with ``once``, in FastAPI or Flask, during which the database can fail."""
 
 import asyncio
 from typing import Any

@@ -277,7 +277,7 @@ class Run:
         deployment, machine = self._deployment, self._machine
         if self._process().shop.route is None:
             return
-        for process in deployment.live:  # only a process that lives can keep its response
+        for process in deployment.live:  # a killed process would lose its response
             process.host.commits_left = None
         await deployment.drain()
         first, second = self._process(), self._process(step.process)

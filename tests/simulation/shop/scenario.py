@@ -173,7 +173,7 @@ class Deliver(Data):
 
 @data
 class Order(Data):
-    """Call the route with ``once`` while the database goes away, and retry during and after that outage."""
+    """Call the route with ``once`` while the database is unavailable, and retry during and after that outage."""
 
     item: int
     outage: float = 3

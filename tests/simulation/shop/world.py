@@ -27,7 +27,7 @@ from tests.simulation.shop.senders import Senders
 KEY_TTL_S: Final = 3600
 LOOKUP_LAG_S: Final = 100
 LATE_S: Final = 200
-"""How long a late request travels."""
+"""The delay of a late request."""
 FINAL_AFTER_S: Final = LATE_S + LOOKUP_LAG_S + 1
 FREEZE_S: Final = 45
 TRANSIT_S: Final = 0.02
@@ -36,7 +36,7 @@ LONG_TASK_S: Final = 40
 LONG_CALL_S: Final = 15
 """Longer than a shutdown waits for an atomic function."""
 OUTAGE: Final = 1000
-"""A fault that lasts until it is healed."""
+"""A number of failures so large that the fault lasts until a ``Heal`` step."""
 
 PROVIDER_FAULTS: Final = {
     "refuse": "no connection",

@@ -1,1 +1,1 @@
-"""Who takes part in a run: servers that restart, replicas, and other writers."""
+"""The participants in a run: a server that restarts, the replicas, and other writers."""

@@ -1,4 +1,4 @@
-"""A cancellation at one await of a call: whichever it is, what was begun must stay safe."""
+"""Cancels a call at a chosen ``await``, to show that it is safe to cancel at any of them."""
 
 from __future__ import annotations
 
@@ -10,14 +10,13 @@ T = TypeVar("T")
 
 
 class CancelledAtStep(Coroutine[Any, Any, T]):
-    """A coroutine whose task is cancelled where it waits for the ``steps``-th time."""
+    """A coroutine whose task is cancelled at await number ``steps``, or never if that is 0."""
 
     def __init__(self, inner: Coroutine[Any, Any, T], steps: int) -> None:
         self._inner = inner
         self._steps = steps
 
     def send(self, value: Any, /) -> Any:
-        """Go on to the next await."""
         self._steps -= 1
         if self._steps == 0:
             task = asyncio.current_task()
@@ -26,7 +25,6 @@ class CancelledAtStep(Coroutine[Any, Any, T]):
         return self._inner.send(value)
 
     def throw(self, kind: Any, value: Any = None, _trace: Any = None, /) -> Any:
-        """Raise where it waits."""
         return self._inner.throw(kind if value is None else value)
 
     def close(self) -> None:

@@ -45,5 +45,5 @@ class CheckedProjection(MemoryProjection[int]):
             if until < before.get(name, 0.0):
                 lost_ms = before[name] - until
                 self._history.violations.append(
-                    f"a response of {name[0]} is stored {lost_ms:.0f} ms less"
+                    f"a response of {name[0]} expires {lost_ms:.0f} ms early"
                 )

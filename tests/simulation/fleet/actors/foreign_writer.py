@@ -1,8 +1,7 @@
-"""Another service, which writes to the same accounts without an expected version and knows nothing of the fleet.
+"""Another service, which writes to the fleet's accounts without an expected version.
 
-It is the easy kind of writer: it numbers its own events, never renumbers them, and sends each one
-until it hears that it is in the log. Without an expected version, what it repeats meets the log's other key:
-a number that is taken (2002) or in flight (2013).
+It assigns each event a fixed client sequence, and resends it until it is acknowledged. Only the
+sequence check stops its duplicates, with the errors "taken" (2002) and "in flight" (2013).
 """
 
 from __future__ import annotations
@@ -30,10 +29,7 @@ _RESPONSE_TIMEOUT_S: Final = 1.0
 
 
 async def run_foreign_writer(plan: RunPlan, history: History, address: str) -> None:
-    """Send a few deposits to one account, each until it is in or patience ends.
-
-    Call it on its host.
-    """
+    """Send a few deposits to one account, with retries. Call this inside ``on_host(HOST)``."""
     rng = sim_loop().stream("stranger")  # recorded seeds depend on this name
     key = account_key(rng.choice(plan.accounts))
     options = PoolOptions(addresses=(address,), busy_retries=plan.busy_retries)
@@ -42,10 +38,9 @@ async def run_foreign_writer(plan: RunPlan, history: History, address: str) -> N
     try:
         for number in range(1, rng.randint(2, 5)):
             await asyncio.sleep(plan.pause_s * rng.random())
-            # It may well stamp the id of the same upstream request as the fleet does.
+            # Two services may derive the same event id from one upstream request.
             event_id = rng.choice(rng.choice(plan.callers)).event_id
-            # Never the same intent, though: that would be the fleet's own, under an unknown client
-            # id.
+            # The amount differs from all of the fleet's, so that the checks can tell the events apart.
             cents = 100 + rng.randint(1, 100)
             event = Event.new(
                 BankEventType.DEPOSITED,
@@ -64,7 +59,7 @@ async def run_foreign_writer(plan: RunPlan, history: History, address: str) -> N
                     break
                 await asyncio.sleep(plan.policy.backoff_first_s * rng.random())
             else:
-                return  # never skip ahead: a higher number would permanently close this one
+                return  # after a higher sequence, the log would never accept this one
     finally:
         await pool.close()
 
@@ -72,7 +67,7 @@ async def run_foreign_writer(plan: RunPlan, history: History, address: str) -> N
 async def _send(
     log: RecordingLog, write: Write, key: AggregateKey, event_id: EventId, *, timeout_s: float
 ) -> bool:
-    """Send once. True if the event is known to be in the log."""
+    """Send a write once. Return whether its event is known to be in the log."""
     try:
         await log.write(write, timeout_s=max(timeout_s, 0.001))
     except SequenceTakenError:
@@ -85,7 +80,7 @@ async def _send(
 async def _owns_sequence(
     log: RecordingLog, write: Write, key: AggregateKey, event_id: EventId
 ) -> bool:
-    """With one writer a taken number can only be its own; ask the log all the same."""
+    """Return whether the log has this event at the write's client sequence."""
     seq = write.parts[0].events[0].client_seq
     filters = ReadFilters(min_client_seq=seq, max_client_seq=seq, include_client=write.client_id)
     try:

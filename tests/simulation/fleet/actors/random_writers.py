@@ -1,9 +1,8 @@
-"""Random writers do what the fleet never does: several events in a batch, trims and deletes.
+"""Writers that do what the fleet never does: batches of several events, trims and deletes.
 
-They share a few aggregates, and each has a client id. A random writer writes to several aggregates
-at once, sends old writes again, trims, deletes and creates again, while a reader reads all the
-time. Each response is checked when it is returned (``tests/simulation/fleet/disk/expected_log.py``),
-and the responses are compared with the log at the end.
+They share a few aggregates, and each has its own client id. They also write to several aggregates at
+once, resend old writes and recreate deleted aggregates, while a reader reads continuously.
+``ExpectedLog`` checks each response when it is returned.
 """
 
 from __future__ import annotations
@@ -52,22 +51,22 @@ _EVENTS_MAX: Final = 3
 _OLD_SEQUENCE_RATE: Final = 0.15
 _DETAILS: Final = 0.4
 _READS: Final = 0.9
-"""A random number below the first requests details, below the second a page, and above it the feed."""
+"""A random number below ``_DETAILS`` reads details, below ``_READS`` a page, and otherwise the feed."""
 _KINDS: Final = ("write", "write", "write", "again", "trim", "delete")
 
 
 class _WriterState(NamedTuple):
-    """What a random writer remembers of its aggregates."""
+    """A writer's knowledge of its aggregates."""
 
     seqs: dict[AggregateKey, int]
     """The highest sequence used."""
     versions: dict[AggregateKey, int]
-    """The newest version heard of."""
+    """The newest acknowledged version."""
     writes: list[Write]
 
 
 async def run_random_writers(plan: RunPlan, history: History, server: RestartingServer) -> None:
-    """Run the random writers of a plan until every operation is done. Call it on their host."""
+    """Run a plan's random writers until they are done. Call this inside ``on_host(HOST)``."""
     is_over = asyncio.Event()
     async with asyncio.TaskGroup() as tasks:
         reader = tasks.create_task(_keep_reading(plan, history, server, is_over))
@@ -108,7 +107,7 @@ async def _run_operation(
     state: _WriterState,
     timeout_s: float,
 ) -> None:
-    if not isinstance(operation.request, Write):  # which the log notes
+    if not isinstance(operation.request, Write):  # RecordingLog records the writes
         names = " and ".join(history.names[key] for key in keys_of(operation.request))
         keep_from = operation.request.keep_from if isinstance(operation.request, Trim) else 0
         what = "writer.trim" if keep_from else "writer.delete"
@@ -135,7 +134,7 @@ async def _run_operation(
 async def _read_concurrently(
     pool: Pool, plan: RunPlan, busy: list[AggregateKey], rng: Random
 ) -> None:
-    """Ask for something else and then for what is being changed: a small cache must hold both."""
+    """Alternate between reading other aggregates and those being changed, to cause cache evictions."""
     latest_s = plan.faults.latency_s[1] + plan.faults.executor_s[1]
     others = [key for key in (*plan.writer_keys, *plan.keys) if key not in busy]
     for _ in range(_CONCURRENT_READS):
@@ -152,7 +151,7 @@ def _draw_operation(
     kind = rng.choice(_KINDS)
     if kind == "again" and state.writes:
         write = rng.choice(state.writes)
-        # As a writer that has read the newest version. Otherwise it gets a conflict.
+        # With its old expected version, the write would conflict before its sequence is checked.
         return write._replace(
             parts=tuple([part._replace(expected_version=ANY) for part in write.parts])
         )
@@ -184,7 +183,7 @@ def _draw_part(key: AggregateKey, state: _WriterState, rng: Random) -> Part:
         events.append(Event.new(1, b"%d" % seq, client_seq=seq, event_id=event_id))
     rng.shuffle(events)
     if before and rng.random() < _OLD_SEQUENCE_RATE:
-        # Behind one that was not used before: the lowest of a batch is checked.
+        # An old sequence after new ones shows that the log checks the lowest of a batch.
         seq = rng.randint(1, before)
         event_id = EventId(UUID(int=rng.getrandbits(127) | 1))
         events.append(Event.new(1, b"%d" % seq, client_seq=seq, event_id=event_id))
@@ -212,7 +211,7 @@ async def _keep_reading(
         while not is_over.is_set():
             await asyncio.sleep(plan.pause_s * rng.random() / 4)
             key, kind = rng.choice(keys), rng.random()
-            # From somewhere, as if a page had been read before.
+            # Sometimes start in the middle, as for a second page.
             since = rng.choice((1, 1, 2, 4)) if _DETAILS <= kind < _READS else 0
             if _has_no_node(pool):
                 continue
@@ -234,7 +233,7 @@ async def _keep_reading(
 
 
 def _has_no_node(pool: Pool) -> bool:
-    """Whether the pool would reject without contacting a node, which would end most reads of all runs."""
+    """Return whether open circuit breakers would make the pool reject a read without sending it."""
     nodes = pool.stats().values()
     return bool(nodes) and all(
         node.breaker is BreakerState.OPEN and not (node.idle or node.busy or node.dialling)
@@ -243,7 +242,7 @@ def _has_no_node(pool: Pool) -> bool:
 
 
 async def _read(pool: Pool, key: AggregateKey, since: int) -> None:
-    """A page from a version on; from the first one left if that is trimmed."""
+    """Read a page from version ``since``, or from the first remaining version if that is trimmed."""
     try:
         await pool.read(Read(key, ReadFilters(since)), timeout_s=_RESPONSE_TIMEOUT_S)
     except TrimmedError as trimmed:

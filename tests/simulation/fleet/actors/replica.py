@@ -1,4 +1,4 @@
-"""One replica of the fleet: a pool, a projection and a loop of its own, on a host of its own."""
+"""A replica of the service, with its own host, connection pool, projection and command loop."""
 
 from __future__ import annotations
 
@@ -28,11 +28,11 @@ from tests.support.simulated.faults import DuplicatedWrites
 
 
 class ReplicaDownError(Exception):
-    """The replica is being restarted: the call never began."""
+    """The replica is restarting, so the call never began."""
 
 
 class SimulatedReplica:
-    """A process that serves callers; it can be killed and started again, and then knows nothing."""
+    """A process that serves callers. It loses its memory when it is restarted."""
 
     def __init__(
         self,
@@ -43,7 +43,7 @@ class SimulatedReplica:
         *,
         shared: Projection[int] | None = None,
     ) -> None:
-        """``shared``: the projection of all replicas, if they have one."""
+        """Start the replica. ``shared`` is the projection of all replicas, if they share one."""
         self.name = name
         self._shared = shared
         self._plan = plan
@@ -107,15 +107,14 @@ class SimulatedReplica:
         """Execute a request, and return the record of its outcome.
 
         Args:
-            request: what to execute.
-            is_last: made when nothing goes wrong any more.
-            cancel_at: cancel it where it waits for the so many-th time; 0: let it end.
-            is_promised: called when the host starts it, which may follow a pause. A
-                request that lay until its key was forgotten is another one: it is cut off.
+            request: The request to execute.
+            is_after_faults: Whether all faults have ended, so that the outcome must be final.
+            cancel_at: The number of the await at which the call is cancelled, or 0 for none.
+            is_within_window: Checked when the call starts, which may be after a pause of the host. If
+                the idempotency window has ended, the call is dropped.
 
         Raises:
-            ReplicaDownError: it is being restarted.
-            CancelledError: the caller is gone.
+            ReplicaDownError: The replica is restarting.
         """
         if self._is_down:
             raise ReplicaDownError
@@ -155,7 +154,7 @@ class SimulatedReplica:
         return await self._loop.execute(command)
 
     async def read_balance(self, key: AggregateKey) -> StateAt[int] | None:
-        """Read one account; None if that failed."""
+        """Return an account's balance and version, or ``None`` if the read failed."""
         if self._is_down:
             return None
         with on_host(self.name):
@@ -185,9 +184,8 @@ class SimulatedReplica:
         await self._pool.close()
 
     async def drain_duplicates(self) -> None:
-        """Return once everything is delivered that was sent behind its back."""
+        """Wait until all injected duplicates of its writes are delivered."""
         await self._duplicates.drain()
 
     async def close(self) -> None:
-        """End it in good order."""
         await self._pool.close()

@@ -1,7 +1,4 @@
-"""A projection that lies elsewhere, as one in a database does: every step takes time.
-
-Others move it between two steps of one call. Perhaps it is shared by all replicas.
-"""
+"""A projection with the latency of a database, so that other calls can change it between two steps."""
 
 from __future__ import annotations
 
@@ -18,10 +15,9 @@ S = TypeVar("S")
 
 
 class SlowProjection(Projection[S]):
-    """Another projection, with a way to it and a way back."""
+    """A wrapper that delays each request and each response by up to ``latency_s``."""
 
     def __init__(self, inner: Projection[S], rng: Random, *, latency_s: float) -> None:
-        """``latency_s``: the longest way, one way."""
         self._inner = inner
         self._rng = rng
         self._latency_s = latency_s

@@ -1,4 +1,7 @@
-"""What must hold at the end of every simulated run, one question a function."""
+"""The invariants that are checked at the end of a run. Each function yields its violations.
+
+They are listed with causes before their consequences, so the first violation is the most useful.
+"""
 
 from collections.abc import Callable, Iterator
 
@@ -48,7 +51,6 @@ INVARIANTS: tuple[Invariant, ...] = (
     acknowledged_random_writes_are_stored,
     every_request_completes_without_faults,
 )
-"""In the order in which a reader wants to hear of them: the first cause first."""
 
 
 __all__ = ["INVARIANTS", "Invariant"]

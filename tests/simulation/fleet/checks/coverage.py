@@ -1,7 +1,6 @@
-"""Which interesting states a run went through: coverage that a reader can assess.
+"""Coverage marks, which name the edge cases that a run has reached.
 
-A seed that finds nothing proves little if it never came near a fault. A mark that no seed reaches
-is a hole in the explorer, and a test fails on it.
+A run without violations proves little if it met no fault. A test fails if no seed reaches a mark.
 """
 
 from __future__ import annotations
@@ -29,23 +28,23 @@ _ENTRY_MARKS: Final[dict[str, tuple[str, dict[object, str]]]] = {
     "log.read_owner": (
         "owner",
         {
-            "own": "taken: by the own event",
+            "own": "taken: by the same event",
             "other": "taken: by another event",
             "unwritten": "taken: unwritten",
         },
     ),
     "writer.flush_failed": ("", {_ALWAYS: "flush failed"}),
-    "net.lost_before": ("", {_ALWAYS: "lost before"}),
-    "net.lost_after": ("", {_ALWAYS: "lost after"}),
+    "net.lost_before": ("", {_ALWAYS: "request lost"}),
+    "net.lost_after": ("", {_ALWAYS: "response lost"}),
     "net.reset": ("", {_ALWAYS: "reset at a byte"}),
     "net.half_closed": ("", {_ALWAYS: "half closed"}),
     "net.refused": ("", {_ALWAYS: "connection refused"}),
-    "net.unanswered": ("", {_ALWAYS: "dial unanswered"}),
+    "net.unanswered": ("", {_ALWAYS: "connection attempt timed out"}),
     "fault.wall_step": ("", {_ALWAYS: "wall clock stepped"}),
     "fault.reset_host": ("", {_ALWAYS: "every connection of a host reset"}),
     "server.crashed": (
         "silent",
-        {True: "server crashed, in silence", False: "server crashed, connections reset"},
+        {True: "server crashed, connections hang", False: "server crashed, connections reset"},
     ),
     "server.started": ("", {_ALWAYS: "server started again on the same disk"}),
     "writer.stopped": ("", {_ALWAYS: "engine stopped after an unknown commit"}),
@@ -59,7 +58,7 @@ _ENTRY_MARKS: Final[dict[str, tuple[str, dict[object, str]]]] = {
     "log.duplicated": (
         "reason",
         {
-            "resent by the pool": "sent again behind the caller's back",
+            "resent by the pool": "a write resent by the pool",
             "delivered twice": "a write delivered twice",
         },
     ),
@@ -68,11 +67,11 @@ _ENTRY_MARKS: Final[dict[str, tuple[str, dict[object, str]]]] = {
     "engine.reported_unknown": ("", {_ALWAYS: "committed write reported as unknown"}),
     "caller.lost_response": ("", {_ALWAYS: "response not received"}),
 }
-"""For the word of an entry: the field that decides, and the mark for each of its values."""
+"""For each name of a timeline entry, the field to inspect and the mark for each of its values."""
 
 
 def marks_of(history: History) -> frozenset[str]:
-    """Every mark a run reached."""
+    """Return the marks that a run reached."""
     marks = set()
     for entry in history.entries:
         rule = _ENTRY_MARKS.get(entry.name)
@@ -95,7 +94,7 @@ def marks_of(history: History) -> frozenset[str]:
 
 def _outcome_mark(outcome: object) -> str:
     if outcome is None:
-        return "outcome: cut off"
+        return "outcome: interrupted"
     if isinstance(outcome, Done):
         return f"outcome: done, {outcome.source.value}"
     return f"outcome: {type(outcome).__name__}"
@@ -126,7 +125,7 @@ def _call_marks(history: History) -> Iterator[str]:
 
 
 def _eviction_marks(history: History) -> Iterator[str]:
-    """An account is folded from its beginning by a replica that had folded it before."""
+    """Yield a mark if a replica reread an account that it had already folded."""
     folded: dict[tuple[str, object], int] = {}
     for entry in history.entries:
         if entry.name == "replica.killed":
@@ -142,7 +141,7 @@ def _eviction_marks(history: History) -> Iterator[str]:
 
 
 def _late_write_marks(history: History) -> Iterator[str]:
-    """A write reaches the engine after its caller has given it up."""
+    """Yield a mark if a write reached the engine after its caller had stopped waiting."""
     given_up: set[object] = set()
     for entry in history.entries:
         if entry.name == "log.wrote" and entry.fields["response"] == "OutcomeUnknown":
@@ -155,7 +154,6 @@ def _late_write_marks(history: History) -> Iterator[str]:
 
 
 def _random_write_marks(history: History) -> Iterator[str]:
-    """What the fleet never does to its accounts."""
     generations: dict[object, int] = {}
     for operation in history.final_log.operations:
         if operation.kind is FeedKind.TRIMMED:
@@ -167,9 +165,9 @@ def _random_write_marks(history: History) -> Iterator[str]:
                 yield "several events in one batch"
             if operation.generation > generations.get(operation.key, 1):
                 yield (
-                    "recreated, and goes on"
+                    "recreated, versions continue"
                     if operation.version > 1
-                    else "recreated, and begins at 1"
+                    else "recreated, versions restart"
                 )
             generations[operation.key] = operation.generation
     if any(
@@ -194,8 +192,8 @@ ALL_MARKS: Final[tuple[str, ...]] = (
     "account evicted and folded again",
     "aggregate trimmed",
     "aggregate deleted",
-    "recreated, and goes on",
-    "recreated, and begins at 1",
+    "recreated, versions continue",
+    "recreated, versions restart",
     "several events in one batch",
     "a write of three parts",
     "a write that only checks one of its accounts",
@@ -207,6 +205,6 @@ ALL_MARKS: Final[tuple[str, ...]] = (
     "outcome: Conflicted",
     "outcome: Unresolved",
     "outcome: Unavailable",
-    "outcome: cut off",
+    "outcome: interrupted",
 )
-"""Every mark there is, for a table that also shows what was not reached."""
+"""The marks that the runs must reach."""

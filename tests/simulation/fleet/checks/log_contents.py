@@ -1,4 +1,4 @@
-"""What the log and its file hold: everything once, whole and in order?"""
+"""Checks that the log and its file contain each write once, complete and in order."""
 
 from __future__ import annotations
 
@@ -15,11 +15,9 @@ from tests.simulation.fleet.disk.expected_log import LogChange
 from tests.simulation.fleet.disk.file_reader import to_row
 from tests.simulation.fleet.history import History
 
-# --- Do the log's own numbers go up without a gap?
-
 
 def versions_have_no_gap(history: History) -> Iterator[str]:
-    """Versions and event_seq count from 1; a client's enforced sequences rise; stamps never fall."""
+    """Check that versions and ``event_seq`` count from 1, sequences rise, and timestamps never fall."""
     for key, batches in history.final_log.batches.items():
         name = history.names[key]
         event_seq = 0
@@ -29,7 +27,7 @@ def versions_have_no_gap(history: History) -> Iterator[str]:
             if batch.version != expected:
                 yield f"{name} has version {batch.version} in place of {expected}"
             if batch.server_ms < last_ms:
-                yield f"{name} version {expected} is stamped before the one below it"
+                yield f"{name} version {expected} has an earlier timestamp than its predecessor"
             last_ms = batch.server_ms
             lowest = min(event.client_seq for event in batch.events)
             if batch.client_id == history.service and lowest <= highest.get(batch.client_id, 0):
@@ -42,13 +40,10 @@ def versions_have_no_gap(history: History) -> Iterator[str]:
                 highest[batch.client_id] = max(known, event.client_seq)
 
 
-# --- Does a request's event land at most once on each of its targets?
-
-
 def a_request_commits_at_most_once(history: History) -> Iterator[str]:
-    """Within the window, one event id changes each account at most once.
+    """Check that an event id changes each account at most once.
 
-    Callers never call after the window they were promised, so no repetition is excused.
+    Callers never retry after the idempotency window, so every duplicate is a violation.
     """
     for key, batches in history.final_log.batches.items():
         versions: Counter[object] = Counter()
@@ -58,14 +53,11 @@ def a_request_commits_at_most_once(history: History) -> Iterator[str]:
                     versions[event.event_id] += 1
         for event_id, count in versions.items():
             if count > 1:
-                yield f"event id {event_id} landed {count} times on {history.names[key]}"
-
-
-# --- Does a transfer land on both accounts or on neither?
+                yield f"event id {event_id} committed {count} times on {history.names[key]}"
 
 
 def a_transfer_is_atomic(history: History) -> Iterator[str]:
-    """A write of two parts is all or nothing."""
+    """Check that a transfer changes both accounts or neither."""
     for request in history.requests:
         if not isinstance(request.order, Transfer):
             continue
@@ -80,14 +72,11 @@ def a_transfer_is_atomic(history: History) -> Iterator[str]:
             )
         ]
         if parts[0] != parts[1]:
-            yield f"request {request.number} landed {parts[0]} times out and {parts[1]} times in"
-
-
-# --- Did an account that a command only read still allow the command when it committed?
+            yield f"request {request.number} committed {parts[0]} times out and {parts[1]} times in"
 
 
 def a_guarantor_covers_the_withdrawal(history: History) -> Iterator[str]:
-    """In the order of the feed, a guarantor holds the amount at the moment of the withdrawal."""
+    """Check that a guarantor held the amount when the withdrawal committed, in the order of the feed."""
     balances: Counter[AggregateKey] = Counter()
     for entry in history.final_log.feed:
         if entry.batch is None or entry.key not in history.final_log.batches:
@@ -103,11 +92,8 @@ def a_guarantor_covers_the_withdrawal(history: History) -> Iterator[str]:
                     )
 
 
-# --- Does the feed return every change once, in an order that agrees with each account's?
-
-
 def the_feed_agrees_with_the_log(history: History) -> Iterator[str]:
-    """Positions rise, and the feed's batches of an account are its batches, in their order."""
+    """Check that positions rise, and that the feed has each account's batches in order."""
     position = 0
     reported: dict[AggregateKey, list[Batch | None]] = {
         key: [] for key in history.final_log.batches
@@ -123,13 +109,10 @@ def the_feed_agrees_with_the_log(history: History) -> Iterator[str]:
             yield f"the feed has {len(reported[key])} batches of {history.names[key]} that differ from the log"
 
 
-# --- Does the file itself hold what the engine shows, and what callers received?
-
-
 def the_file_holds_acknowledged_writes(history: History) -> Iterator[str]:
-    """Check rows, not responses: an engine that is wrong may be so in the same way twice.
+    """Compare the file's rows with the engine's responses, unless the log is in memory.
 
-    Of a run on a disk only.
+    The other checks read through the engine, which could make the same mistake in a write and a read.
     """
     file_rows = history.final_log.file_rows
     if file_rows is None:
@@ -153,18 +136,14 @@ def the_file_holds_acknowledged_writes(history: History) -> Iterator[str]:
                 )
 
 
-# --- Does a write reach the engine at most as often as it was handed to a pool?
-
-
 def a_write_is_sent_at_most_once(history: History) -> Iterator[str]:
-    """A pool never sends again what may have been received.
+    """Check that a write reaches the engine at most as often as it was passed to a pool.
 
-    What is sent again behind the fleet's back is counted as a sending; the fleet's pools are set not
-    to wait out a busy node. So every arrival has a sending of its own.
+    A pool must never resend a write that may have been received. Injected duplicates count as sends.
     """
     sent: Counter[object] = Counter()
     for entry in history.entries:
-        # Busy is a definite no, after which a pool may ask again.
+        # "Busy" proves that the write was not applied, so the pool may resend it.
         if entry.name in {"log.write", "log.duplicated", "engine.busy"}:
             sent[entry.fields["parts"], entry.fields["event_id"]] += 1
         elif entry.name == "engine.received":
@@ -174,11 +153,8 @@ def a_write_is_sent_at_most_once(history: History) -> Iterator[str]:
                 yield f"a write with event id {write[1]} reached the engine once too often"
 
 
-# --- Does every event of an unguarded writer land once, in its own order?
-
-
 def an_unguarded_write_commits_once(history: History) -> Iterator[str]:
-    """Numbers that a writer keeps are enough to make it safe to retry."""
+    """Check that client sequences alone deduplicate and order the foreign writer's events."""
     for key, batches in history.final_log.batches.items():
         committed = [
             (event.client_seq, event.event_id)
@@ -188,23 +164,20 @@ def an_unguarded_write_commits_once(history: History) -> Iterator[str]:
         ]
         numbers = [number for number, _ in committed]
         if numbers != sorted(set(numbers)):
-            yield f"the foreign writer's numbers on {history.names[key]} are {numbers}"
+            yield f"the foreign writer's sequences on {history.names[key]} are {numbers}"
         for foreign in history.foreign_events:
             if foreign.key == key and (foreign.client_seq, foreign.event_id) not in committed:
                 yield f"the foreign writer's event {foreign.client_seq} is not on {history.names[key]}"
 
 
-# --- Is every acknowledged write in the log, whole and once?
-
 _Part = tuple[AggregateKey, ClientId, tuple[tuple[object, ...], ...]]
-"""One part of a write, as it can be found again: whatever number the log gave its events."""
+"""The identity of one part of a write. It excludes the numbers that the log assigns."""
 
 
 def acknowledged_random_writes_are_stored(history: History) -> Iterator[str]:
-    """A write of several parts and events is there whole or not at all, and once for its number.
+    """Check that random writes are atomic, stored if acknowledged, and deduplicated by sequence.
 
-    What was trimmed or deleted since is there all the
-    same, as an entry in the order of changes.
+    A batch that was later trimmed or deleted counts as stored.
     """
     operations = history.final_log.operations
     counts = Counter(_part_of(operation) for operation in operations if operation.batch is not None)
@@ -216,14 +189,14 @@ def acknowledged_random_writes_are_stored(history: History) -> Iterator[str]:
         parts = [_part(part.key, write.client_id, part.events) for part in write.parts]
         names = " and ".join(history.names[part.key] for part in write.parts)
         if len({bool(counts[part]) for part in parts}) > 1:
-            yield f"a write on {names} landed on some of its parts and not on others"
+            yield f"a write on {names} committed on some of its parts and not on others"
         if operation.is_acknowledged and not all(counts[part] for part in parts):
             yield f"a write on {names} was acknowledged and is not in the log"
         if any(part.enforce_sequence for part in write.parts):
             enforced.update(parts)
     for part in enforced:
         if counts[part] > 1:
-            yield f"a write with an enforced sequence landed {counts[part]} times on {history.names[part[0]]}"
+            yield f"a write with an enforced sequence committed {counts[part]} times on {history.names[part[0]]}"
     yield from _check_deletes(history)
 
 

@@ -12,11 +12,9 @@ from landed.log.ids import AggregateKey
 from landed.log.model import Event
 from tests.simulation.fleet.history import CallerRequest, History, RecordedCall
 
-# --- Is every success in the log, with the reported version and balance?
-
 
 def every_success_is_in_the_log(history: History) -> Iterator[str]:
-    """A success speaks of an event that is there, is this order's, and adds up to the balance."""
+    """Check that each success has its event in the log, with the reported version and balance."""
     balances = {key: balances_of(history, key) for key in history.final_log.batches}
     for call in history.calls:
         done = call.done
@@ -52,7 +50,7 @@ def every_success_is_in_the_log(history: History) -> Iterator[str]:
 
 
 def balances_of(history: History, key: AggregateKey) -> list[int]:
-    """The balance after each version, from the log's bytes alone."""
+    """Return the balance after each version, computed only from the stored events."""
     balance = 0
     balances = []
     for batch in history.final_log.batches[key]:
@@ -66,11 +64,8 @@ def _matches_order(call: RecordedCall, key: AggregateKey, events: tuple[Event, .
     return any(order_of(key.id, decode(event)) == call.request.order for event in events)
 
 
-# --- Does every balance fold from the log, and does it keep the domain's one rule?
-
-
 def balances_fold_from_the_log(history: History) -> Iterator[str]:
-    """What a replica showed at a version is what the log adds up to there; never below zero."""
+    """Check that each balance that was read is the sum of the events, and that none is negative."""
     for key in history.final_log.batches:
         name = history.names[key]
         balances = balances_of(history, key)
@@ -89,17 +84,11 @@ def balances_fold_from_the_log(history: History) -> Iterator[str]:
                 )
 
 
-# --- Does a retried request get its original response?
-
-
 def a_retry_gets_the_original_response(history: History) -> Iterator[str]:
-    """Within the window every completed call of one request returns the same, on any replica.
+    """Check that all successful calls of a request return the same response, on any replica.
 
-    Behind the window a scan may still recognise the request; the response is then rebuilt from a
-    later state, and is marked as such.
-
-    Once a call has succeeded, no later call may get any final response but that
-    success: a committed withdrawal never gets "insufficient funds".
+    After the idempotency window, a scan of the log may rebuild the response from a later state. Even
+    then, a success must not be followed by a rejection such as "insufficient funds".
     """
     for request in history.requests:
         yield from _check_retries(history, request)
@@ -144,18 +133,15 @@ def _is_rebuilt_after_window(history: History, call: RecordedCall) -> bool:
     return call.ended_at > call.request.began_at + history.window_s
 
 
-# --- Is there no event for a request that was reported as not applied?
-
 _Sent = tuple[Any, Any]
-"""An event id, and what a write with it insists on: for each part its key, expected version and sequence."""
+"""The event id of a write, and its parts as ``parts_of`` returns them."""
 
 
 def a_request_reported_not_applied_has_no_event(history: History) -> Iterator[str]:
-    """If every call made under an event id ended "not applied", nothing of it is in the log.
+    """Check that an event id is not in the log if all of its calls ended as "not applied".
 
-    An outcome covers the attempts of its own call, so one call that was cut off, that succeeded or
-    whose outcome is unknown excuses the event. So does a pool that sends again by itself: the loop
-    sees only the response to the second request.
+    An outcome covers only its own call, so any other outcome allows the event. So does a pool that
+    resends automatically, because the command loop sees only the second response.
     """
     for event_id in {request.event_id: None for request in history.requests}:
         calls = history.calls_of(event_id)
@@ -170,10 +156,10 @@ def a_request_reported_not_applied_has_no_event(history: History) -> Iterator[st
 
 
 def a_call_reported_not_applied_did_not_commit(history: History) -> Iterator[str]:
-    """Of a call that ended "not applied" no write is in the log, whatever later calls return.
+    """Check that no write of a call that ended as "not applied" is in the log.
 
-    A write is known by its event id, expected versions and sequences. One that another call handed
-    over as well, or that was sent again behind the caller's back, may be there on their account.
+    A write is identified by its event id, expected versions and sequences. It is skipped if another
+    call sent the same write, or if a duplicate of it was injected.
     """
     not_applied: dict[object, RecordedCall] = {
         call.number: call for call in history.calls if _is_reported_not_applied(call)
@@ -194,10 +180,10 @@ def a_call_reported_not_applied_did_not_commit(history: History) -> Iterator[str
             for (other_id, other_parts), others in senders.items()
         ):
             continue
-        # Every part: another attempt may have shared one of them and differ in the next.
+        # All parts must match, because another attempt may have one of them in common.
         if all(_is_committed(history, call, *part) for part in written):
             at = ", ".join(
-                f"of {history.names[key]} behind version {expected}" for key, expected, _ in parts
+                f"of {history.names[key]} after version {expected}" for key, expected, _ in parts
             )
             yield f"call {call.number} returned 'not applied', but its write is there: {at}"
 
@@ -205,7 +191,7 @@ def a_call_reported_not_applied_did_not_commit(history: History) -> Iterator[str
 def _is_committed(
     history: History, call: RecordedCall, key: AggregateKey, expected: int | None, client_seq: int
 ) -> bool:
-    """Not if another intent under the same key is there, because its conditions may be the same."""
+    """Return whether a part is in the log. The order is compared too, because a key may be reused."""
     return any(
         expected in (None, batch.version - 1)
         and batch.events[0].client_seq == client_seq
@@ -215,16 +201,13 @@ def _is_committed(
 
 
 def _is_reported_not_applied(call: RecordedCall) -> bool:
-    """Whether a call without hidden resends was reported as not applied."""
+    """Return whether a call ended as "not applied", and its pool resent nothing."""
     outcome = call.outcome
     return not call.is_resent and outcome is not None and outcome.applied is Applied.NOT_APPLIED
 
 
-# --- Is "this key is used for another request" returned only for keys that were?
-
-
 def key_reused_is_reported_only_for_reused_keys(history: History) -> Iterator[str]:
-    """A caller that used its key for only one intent never gets a key conflict."""
+    """Check that a key that was used for only one request never gets ``KeyReused``."""
     for call in history.calls:
         if not isinstance(call.outcome, KeyReused):
             continue
@@ -234,15 +217,10 @@ def key_reused_is_reported_only_for_reused_keys(history: History) -> Iterator[st
             yield f"call {call.number} reported that its key is reused, and no other request used it"
 
 
-# --- Is "taken" returned only to writers whose expected version was right?
-
-
 def expected_version_is_checked_before_sequence(history: History) -> Iterator[str]:
-    """The expected version comes before the sequence.
+    """Check that a write with a stale expected version gets a conflict, and never "taken" (2002).
 
-    A write with an expected version that gets "taken" (2002) thus stood at exactly its expected
-    version, so the number it carries was used by the fleet at or below that version. Otherwise, a
-    writer with a stale view learns of a duplicate where it should learn of a conflict.
+    After "taken", the fleet must therefore have used the sequence at or below the expected version.
     """
     for entry in history.entries:
         if entry.name != "log.wrote" or entry.fields["response"] != "SequenceTaken":
@@ -258,7 +236,7 @@ def expected_version_is_checked_before_sequence(history: History) -> Iterator[st
 
 
 def _highest(history: History, key: AggregateKey, version: int) -> int:
-    """The fleet's highest sequence at or below a version."""
+    """Return the fleet's highest sequence at or below a version."""
     return max(
         (
             event.client_seq
@@ -270,11 +248,8 @@ def _highest(history: History, key: AggregateKey, version: int) -> int:
     )
 
 
-# --- Does a read that begins after a response see that write?
-
-
 def a_read_sees_acknowledged_writes(history: History) -> Iterator[str]:
-    """A success is durable and readable: a later read, on any replica, shows its version."""
+    """Check that a read on any replica includes every write that was acknowledged before it began."""
     for read in history.reads:
         for call in history.calls:
             done = call.done
@@ -288,17 +263,14 @@ def a_read_sees_acknowledged_writes(history: History) -> Iterator[str]:
                     )
 
 
-# --- Does every request get its response once the faults have ended?
-
-
 def every_request_completes_without_faults(history: History) -> Iterator[str]:
-    """Once nothing is delayed, a retried request gets a final response, and so does a new one.
+    """Check that retries and new requests get a final response once the faults have ended.
 
-    Safety alone is easy: a log that rejects everything has it.
+    Without this check, a log that rejects everything would pass.
     """
     for call in history.calls:
         if call.is_after_faults and (call.outcome is None or call.outcome.is_retryable):
             yield (
-                f"call {call.number} asked for request {call.request.number} without faults and "
+                f"call {call.number} sent request {call.request.number} without faults and "
                 f"returned {call.outcome}"
             )

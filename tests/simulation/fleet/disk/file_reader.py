@@ -1,4 +1,4 @@
-"""What a log file holds, read by a connection of its own and by none of the code that wrote it."""
+"""Reads a log file directly, independently of the code that wrote it."""
 
 from __future__ import annotations
 
@@ -29,16 +29,16 @@ class BatchRow(NamedTuple):
     version: int
     client_id: UUID
     events: tuple[tuple[int, int, bytes], ...]
-    """Of each event its client_seq, its event_seq and its payload."""
+    """The ``client_seq``, ``event_seq`` and payload of each event."""
 
 
 class FileContents(NamedTuple):
-    """A closed log, in the order of its file."""
+    """The changes in a log file, ordered by position."""
 
     operations: tuple[LogChange, ...]
 
     def by_key(self) -> dict[bytes, list[BatchRow]]:
-        """Every batch, by the packed key of its aggregate."""
+        """Return the batches by the packed key of their aggregate."""
         found: dict[bytes, list[BatchRow]] = {}
         for operation in self.operations:
             if operation.batch is not None:
@@ -47,7 +47,7 @@ class FileContents(NamedTuple):
 
 
 def read_file(path: Path) -> FileContents:
-    """Read every entry of a closed log, as the comments of its tables say (``schema.py``)."""
+    """Read every entry of a closed log."""
     with closing(sqlite3.connect(f"file:{path}?mode=ro", uri=True)) as connection:
         return FileContents(tuple(_changes(connection)))
 
@@ -80,6 +80,6 @@ def _event(fields: list[Any]) -> Event:
 
 
 def to_row(batch: Batch) -> BatchRow:
-    """The row that a batch should have."""
+    """Return the row that a batch should have."""
     events = tuple((event.client_seq, event.event_seq, event.value) for event in batch.events)
     return BatchRow(batch.version, batch.client_id, events)

@@ -1,4 +1,4 @@
-"""What a power cut leaves of the bytes that were being written."""
+"""Simulates the partial writes that a power cut leaves on a disk."""
 
 from __future__ import annotations
 
@@ -7,10 +7,10 @@ from random import Random
 from typing import Final, NamedTuple
 
 SECTOR_BYTES: Final = 512
-"""What a disk writes whole or not at all; larger ones exist, smaller ones do not."""
+"""The smallest unit that disks write atomically."""
 _WAL_HEADER_BYTES: Final = 32
 _PREFIX_RATE: Final = 0.3
-"""How often what arrived is the beginning; else it is any of the sectors."""
+"""The probability that a prefix of the write survives. Otherwise, random sectors do."""
 
 
 class DiskImage(NamedTuple):
@@ -21,7 +21,7 @@ class DiskImage(NamedTuple):
 
 
 def read_image(path: Path) -> DiskImage:
-    """Read both files as they are. An index of the write-ahead log is rebuilt, never kept."""
+    """Read both files. The WAL index is left out, because SQLite rebuilds it."""
     wal = path.with_name(path.name + "-wal")
     return DiskImage(path.read_bytes(), wal.read_bytes() if wal.exists() else b"")
 
@@ -33,10 +33,10 @@ def write_image(path: Path, image: DiskImage) -> None:
 
 
 def tear_commit(before: DiskImage, after: DiskImage, rng: Random) -> DiskImage:
-    """What is there if the power goes while a commit is flushed.
+    """Return the files after a power cut during a commit.
 
-    A commit only writes the write-ahead log. Its header is flushed by itself before any frame of a
-    new round (SQLite, wal.c), so an old header never stands before new frames.
+    A commit changes only the write-ahead log. SQLite flushes a new header before any of its frames (see
+    wal.c), so the header is never torn.
     """
     header = after.wal[:_WAL_HEADER_BYTES]
     frames = tear(before.wal[_WAL_HEADER_BYTES:], after.wal[_WAL_HEADER_BYTES:], rng)
@@ -44,11 +44,11 @@ def tear_commit(before: DiskImage, after: DiskImage, rng: Random) -> DiskImage:
 
 
 def tear(before: bytes, after: bytes, rng: Random) -> bytes:
-    """A mix of two states of a file, sector by sector: of what was not flushed, anything arrives."""
+    """Return a random mix of a file's bytes from before and after an unflushed write."""
     if before == after:
         return after
     if rng.random() < _PREFIX_RATE:
-        # Cut in what is new: in the rest it would make no difference.
+        # After an append, only a cut within the new bytes makes a difference.
         cut = rng.randint(len(before) if after.startswith(before) else 0, len(after))
         return after[:cut] + before[cut:]
     share = rng.random()
