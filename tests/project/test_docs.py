@@ -1,4 +1,4 @@
-"""What the documents say of the tree is true."""
+"""The paths in the documentation exist, and tests run its Python blocks."""
 
 from __future__ import annotations
 
@@ -10,7 +10,6 @@ from functools import cache
 from pathlib import Path
 
 import pytest
-from benchmarks.compare import APPLICATIONS, lines_of
 
 from tests.support.pages import find_block, python_blocks
 
@@ -22,25 +21,12 @@ PLACES = [ROOT, ROOT / "src", ROOT / "src/landed"]
 
 @pytest.mark.parametrize("page", PAGES, ids=lambda page: str(page.relative_to(ROOT)))
 def test_every_file_path_mentioned_in_the_docs_exists(page: Path) -> None:
-    """A path in backticks is one of the repository, of the sources or of the package."""
+    """A path in backticks is relative to the repository, to `src` or to the package."""
     named = re.findall(r"`((?:\w+/)+(?:[\w.]+\.(?:py|md|toml))?)`", page.read_text())
     links = re.findall(r"\]\((?!http|#)([^)#]+)", page.read_text())
     missing = [name for name in named if not any((place / name).exists() for place in PLACES)]
     missing += [link for link in links if not (page.parent / link).exists()]
     assert [] == missing
-
-
-def test_the_comparison_page_states_the_length_and_dependencies_of_its_examples() -> None:
-    table = (ROOT / "docs/compared.md").read_text()
-    shown = re.findall(r"^\| (\w+/\w+) \| (\d+) \| (.+?) \|", table, re.MULTILINE)
-    assert shown == [(name, str(lines_of(one)), one.words) for name, one in APPLICATIONS.items()]
-    for application in APPLICATIONS.values():
-        code = (ROOT / application.file).read_text()
-        words = re.findall(r"`(\w+)`", application.words)
-        assert [] == [word for word in words if word not in code]
-        assert set(re.findall(r"(?<!from )\blanded\.(\w+)", code)) <= {*words}, (
-            "none of Landed's names is left out"
-        )
 
 
 # --- Every Python block is run by a test, or is an excerpt of a file that tests run

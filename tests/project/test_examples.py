@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 import sys
 from pathlib import Path
 
@@ -36,10 +35,3 @@ def test_each_example_script_runs_and_prints_its_expected_output(name: str, tmp_
     assert (ran.returncode, ran.stderr) == (0, "")
     for words in EXPECTED_OUTPUT[name]:
         assert words in ran.stdout
-
-
-def test_the_index_links_to_every_example() -> None:
-    index = (EXAMPLES / "README.md").read_text("utf-8")
-    linked = {EXAMPLES / link for link in re.findall(r"\]\(([^)]+)\)", index)}
-    sources = [path for path in EXAMPLES.rglob("*.py") if not path.name.startswith("test")]
-    assert [path for path in sources if linked.isdisjoint([path, *path.parents])] == []

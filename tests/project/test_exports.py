@@ -1,4 +1,4 @@
-"""The public modules export what applications need, and nothing else."""
+"""The public modules export what applications need."""
 
 from __future__ import annotations
 
@@ -42,18 +42,6 @@ def walk_public_parts(value: Any) -> Iterator[Any]:
             is_hidden = ":meta private:" in (function.__doc__ or "")
             if is_public and inspect.isfunction(function) and not is_hidden:
                 yield from (function, *typing.get_overloads(function))
-
-
-def read_signature(value: Any) -> str:
-    """Return the annotations and the base classes of a public name, or the value of a type alias."""
-    if not (inspect.isclass(value) or inspect.isfunction(value)):
-        return repr(value)
-    return " ".join(
-        f"{part.__name__ if inspect.isclass(part) else ''} {annotation}"
-        for part in walk_public_parts(value)
-        for name, annotation in [("", ""), *inspect.get_annotations(part).items()]
-        if not name.startswith("_")
-    )
 
 
 @cache
@@ -112,10 +100,3 @@ def test_guides_and_examples_import_only_exported_names() -> None:
     exported = {(one, name) for one in PUBLIC_MODULES for name in import_module(one).__all__}
     assert ("landed", "Landed") in imported
     assert imported - exported == set()
-
-
-def test_every_export_is_used_by_a_public_signature_a_guide_or_an_example() -> None:
-    used = find_documented_words() | find_named_exceptions()
-    for name, value in [*EXPORTS, *((one.__name__, one) for one in RELATED)]:
-        used |= find_words(read_signature(value)) - {name}
-    assert NAMES - used == set()

@@ -1,4 +1,4 @@
-"""An application without aggregates never loads the event log, nor a provider that it does not use."""
+"""An application imports only the parts of Landed, and the optional libraries, that it uses."""
 
 import subprocess
 import sys
@@ -55,3 +55,31 @@ def test_routes_webhooks_the_dashboard_and_the_worker_do_not_import_the_log(tmp_
         command, cwd=tmp_path, capture_output=True, text=True, timeout=120, check=False
     )
     assert ran.returncode == 0, ran.stderr
+
+
+def test_the_bare_install_opens_a_log_without_optional_libraries() -> None:
+    blocked = [
+        "fastapi",
+        "starlette",
+        "uvicorn",
+        "sqlalchemy",
+        "psycopg",
+        "httpx",
+        "nats",
+        "uvloop",
+    ]
+    code = (
+        "import sys\n"
+        f"for name in {blocked!r}: sys.modules[name] = None\n"
+        "import landed, landed.log.commands, landed.log.client.pool, landed.cli\n"
+        "import asyncio\n"
+        "async def main():\n"
+        "    log = await landed.log.connect('memory:')\n"
+        "    await log.close()\n"
+        "asyncio.run(main())\n"
+    )
+    done = subprocess.run(
+        [sys.executable, "-c", code], capture_output=True, text=True, timeout=120, check=False
+    )
+    assert "" == done.stderr
+    assert 0 == done.returncode

@@ -1,4 +1,4 @@
-"""The JavaScript that pages load keeps to the types in its comments."""
+"""The browser's queue matches its JSDoc types."""
 
 from __future__ import annotations
 

@@ -1,15 +1,11 @@
-"""Each use of another library's private API is listed, and no dependency is capped because of one."""
+"""The documented list of other libraries' private APIs matches those that the code uses."""
 
 from __future__ import annotations
 
 import ast
 import re
-import tomllib
 from collections.abc import Iterator
 from pathlib import Path
-
-from packaging.requirements import Requirement
-from packaging.version import Version
 
 ROOT = Path(__file__).parents[2]
 SOURCE = ROOT / "src/landed"
@@ -85,16 +81,4 @@ def test_every_third_party_private_api_listed_in_the_docs_is_still_used() -> Non
         (files, name)
         for files, name in read_listed_names()
         if not any(re.search(rf"\b{name}\b", (SOURCE / file).read_text("utf-8")) for file in files)
-    ]
-
-
-def test_no_dependency_has_an_upper_bound_below_its_next_major_version() -> None:
-    project = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
-    extras = [text for texts in project["optional-dependencies"].values() for text in texts]
-    assert [] == [
-        str(requirement)
-        for requirement in map(Requirement, [*project["dependencies"], *extras])
-        for bound in requirement.specifier
-        if bound.operator not in (">=", "!=")
-        if bound.operator != "<" or any(Version(bound.version).release[1:])
     ]

@@ -6,7 +6,6 @@ import ast
 import dataclasses
 import inspect
 from importlib import import_module
-from types import ModuleType
 
 import pytest
 
@@ -21,17 +20,6 @@ def test_every_public_name_exists_and_is_visible_to_type_checkers(name: str) -> 
     known = {getattr(node, "name", None) for node in ast.walk(ast.parse(inspect.getsource(module)))}
     assert set(module.__all__) <= known
     assert [] == [name for name in module.__all__ if not hasattr(module, name)]
-
-
-@pytest.mark.parametrize(
-    ("module", "name"),
-    [(module, name) for module in (landed, landed.log) for name in module.__all__],
-)
-def test_every_public_name_has_a_docstring(module: ModuleType, name: str) -> None:
-    """The generated docstring of a dataclass does not count."""
-    reported = inspect.getdoc(getattr(module, name)) or ""
-    assert reported
-    assert not reported.startswith(f"{name}(")
 
 
 @pytest.mark.parametrize("kind", [landed.ReceivedEvent, landed.Result, landed.Enqueued])

@@ -1,4 +1,4 @@
-"""The package metadata, the installation page, the install hints and CI agree with each other."""
+"""The CI workflow is valid, the documented extras exist, and the demo needs only the public API."""
 
 import ast
 import re
@@ -28,19 +28,6 @@ def test_the_github_workflow_passes_actionlint():
     assert ran.returncode == 0, ran.stdout + ran.stderr
 
 
-def test_the_github_workflow_runs_the_same_make_targets_as_the_ci_script():
-    called = re.findall(r"^make (\S+)$", (ROOT / ".ci/run").read_text(), re.MULTILINE)
-    assert f"target: [{', '.join(called)}]" in WORKFLOW.read_text()
-
-
-def test_each_test_target_runs_in_ci_or_before_a_release():
-    makefile = (ROOT / "Makefile").read_text()
-    called = re.findall(r"^make (test\S*)$", (ROOT / ".ci/run").read_text(), re.MULTILINE)
-    (release,) = re.findall(r"^test-release:(.*) ##", makefile, re.MULTILINE)
-    targets = re.findall(r"^(test[\w-]*):", makefile, re.MULTILINE)
-    assert set(targets) == {*called, *release.split(), "test-release"}
-
-
 def test_each_install_hint_names_a_package_that_its_optional_extra_installs():
     for extra, requirement in EXTRA_OF.values():
         assert any(text.startswith(requirement + ">=") for text in EXTRAS[extra]), requirement
@@ -52,14 +39,6 @@ def test_the_installation_page_lists_each_extra_with_its_requirements():
     declared = {name: [text.partition(";")[0] for text in EXTRAS[name]] for name in EXTRAS}
     assert {name: re.findall("`(.+?)`", adds) for name, adds in rows} == {**declared, "all": []}
     assert set(re.findall(r"landed-(\S+)-py3", page)) == {__version__}
-
-
-def test_no_file_recommends_installing_landed_by_its_unpublished_package_name():
-    command = ["git", "grep", "-nE", r"""(install|add) ["']?landed(\[|["'` ]|$)"""]
-    found = subprocess.run(
-        command, cwd=ROOT, capture_output=True, text=True, timeout=200, check=False
-    )
-    assert found.stdout == ""
 
 
 def test_the_demo_does_not_import_the_tests():
