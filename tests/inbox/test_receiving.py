@@ -10,7 +10,6 @@ import pytest
 from sqlalchemy import select
 
 from landed._internal.fingerprint import canonical_json
-from landed.inbox.asgi import STATUSES
 from landed.inbox.receiver import ReceiverLimits
 from landed.providers import StandardWebhooks, Stripe, Webhook
 from tests.support.databases import AppDb
@@ -377,7 +376,7 @@ async def test_an_unknown_webhook_endpoint_gets_403_and_exceeding_the_rate_limit
         statuses = [response.status_code for response in rejected]
         assert statuses[:2] == [403, 200]
         assert 429 in statuses
-        assert set(statuses) <= STATUSES | {200}
+        assert set(statuses) <= {200, 400, 401, 403, 413, 415, 429, 503}
         assert rejected[statuses.index(429)].headers["retry-after"] == "1"
         assert (await endpoint.client.get("/shop")).status_code == 405
         assert (await endpoint.client.get("/")).status_code == 404

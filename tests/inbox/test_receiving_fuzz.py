@@ -10,7 +10,6 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from landed.inbox.asgi import STATUSES
 from tests.support.databases import AppDb
 from tests.support.deliveries import TYPE, cloudevents, open_endpoint
 from tests.support.internals import receipts
@@ -127,13 +126,13 @@ def test_a_fuzzed_webhook_request_never_gets_a_server_error_and_is_not_stored_if
             for raw, content in drawn:
                 before = app_db.count(receipts)
                 status = await send_request(raw, content)
-                assert status in STATUSES - {503}
+                assert status in {400, 401, 403, 413, 415, 429}
                 assert app_db.count(receipts) == before
                 signed = endpoint.webhook(content)["headers"]
                 kept = [(n, v) for n, v in raw if n.lower() not in signed or n == "content-type"]
                 own = [(n, v) for n, v in signed.items() if n != "content-type"]
                 status = await send_request([*kept, *own], content)
-                assert status in STATUSES - {503} | {200}
+                assert status in {200, 400, 401, 403, 413, 415, 429}
 
     @settings(
         max_examples=5,

@@ -12,7 +12,6 @@ from hypothesis import strategies as st
 from landed._internal.fingerprint import (
     NotExactError,
     canonical_json,
-    fingerprint_json,
     fingerprint_raw,
     join_parts,
     parse_json,
@@ -41,7 +40,7 @@ def test_canonicalizing_json_preserves_the_document_and_is_idempotent(document) 
 @given(DOCUMENTS)
 def test_json_formatting_does_not_affect_the_fingerprint(document) -> None:
     spelled = json.dumps(document, indent=2, ensure_ascii=True).encode()
-    assert fingerprint_json(document) == fingerprint_json(parse_json(spelled))
+    assert canonical_json(document) == canonical_json(parse_json(spelled))
 
 
 @pytest.mark.parametrize(

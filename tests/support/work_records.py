@@ -12,7 +12,7 @@ from uuid import UUID
 
 from sqlalchemy import Connection, RowMapping, event, func, select
 
-from landed._internal.fingerprint import canonical_json, fingerprint_json
+from landed._internal.fingerprint import canonical_json, fingerprint_canonical
 from landed.db.connection import DURABLE, AppConnection
 from landed.effects import Contract, Fence, KeySupport, Lookup, StatusMap, Tombstone
 from landed.effects.rules.states import Ambiguous, AttemptOutcome, Success
@@ -79,7 +79,7 @@ def effect_request(
         function="collect",
         effect_key=key,
         payload=canonical_json(document),
-        fingerprint=fingerprint_json(document),
+        fingerprint=fingerprint_canonical(canonical_json(document)),
         contract_digest=contract.digest(),
         cause=cause,
         order=order,

@@ -93,11 +93,6 @@ def canonical_json(value: Json) -> bytes:
         raise NotExactError("encoding", str(e)) from None
 
 
-def fingerprint_json(value: Json) -> Fingerprint:
-    """Return a SHA-256 hash of a JSON value that does not depend on key order or formatting."""
-    return fingerprint_canonical(canonical_json(value))
-
-
 def fingerprint_canonical(data: bytes) -> Fingerprint:
     """Return the SHA-256 fingerprint of JSON bytes that ``canonical_json`` has already encoded."""
     return Fingerprint(JCS, hashlib.sha256(data).digest())

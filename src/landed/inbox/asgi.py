@@ -46,8 +46,6 @@ TITLES: Final = {
     429: "Too many deliveries",
     503: "The delivery cannot be stored right now; retry later",
 }
-STATUSES: Final = frozenset({400, 401, 403, 413, 415, 429, 503})
-"""The statuses of rejected deliveries. 404 and 405 are for requests that are not deliveries."""
 
 
 def problem(rejected: RejectedDelivery) -> HttpResponse:

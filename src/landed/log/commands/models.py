@@ -347,9 +347,6 @@ class StateAt(Generic[S]):
 
 # --- Command fingerprints: 32-byte hashes that are identical on every replica.
 
-FINGERPRINT_VERSION: Final = 1
-"""The version of the canonical form. Services can report it to check that replicas agree."""
-
 
 class _ReadableDigest(bytes):
     """Hash bytes whose ``repr`` shows the string that was hashed, to make errors readable."""
