@@ -200,7 +200,7 @@ def test_doctor_reports_tasks_without_a_function_and_violated_invariants(
     with app_db.engine.begin() as conn:
         conn.execute(delete(task_rows))
     found = cli.json("doctor", "--app", cli.target)
-    assert {item["rule"] for item in found["broken"]} == {"H14"}
+    assert {item["rule"] for item in found["broken"]} == {"each event is handled or reviewed"}
     assert cli("doctor", "--database", cli.url)[0] == 1
 
 
@@ -214,7 +214,7 @@ def test_doctor_checks_older_work_only_with_history(
     backfilled(cli, tmp_path / "b.jsonl", stored("i2"))
     assert cli.json("doctor", "--database", cli.url)["broken"] == []
     (broken,) = cli.json("doctor", "--history", "--database", cli.url)["broken"]
-    assert broken["rule"] == "H14"
+    assert broken["rule"] == "each event is handled or reviewed"
 
 
 @on_postgres

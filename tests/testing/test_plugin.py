@@ -260,7 +260,7 @@ def test_it(crash_test, tmp_path):
     app = SampleApp(tmp_path, careful, keyed)
     crash_test(app.open, app.begin, app.check)
 """,
-            ["without any crash", "invariant: E36"],
+            ["without any crash", "invariant: each waiting effect has a task"],
             True,
         ),
     ],

@@ -134,7 +134,7 @@ def _doctor(
     if connections is not None:
         lines += connections.describe()
     lines += [
-        *(f"broken {item.rule}: {item.detail}: {item.subject}" for item in violations),
+        *(f"broken invariant ({item.rule}): {item.detail}: {item.subject}" for item in violations),
         *(f"setting: {text}" for text in settings),
         *(_describe_stranded(work) for work in stranded),
         *(f"deploy: {text}" for text in deploy),

@@ -1,7 +1,6 @@
 """Consistency checks for ``landed doctor``.
 
-The invariants must hold after every commit, even after a crash. Each violation names its rule in
-docs/development/rules/effects.md or docs/development/rules/webhooks.md.
+The invariants must hold after every commit, even after a crash.
 """
 
 from __future__ import annotations
@@ -44,7 +43,8 @@ _TERMINAL = [state.value for state in TERMINAL]
 class BrokenInvariant(NamedTuple):
     """A database consistency check that failed.
 
-    ``rule`` is the rule's number in docs/development/rules, and ``subject`` is the id of the affected record.
+    ``rule`` states the invariant, ``detail`` describes the violation, and ``subject`` is the id of the
+    affected record.
     """
 
     rule: str
@@ -97,7 +97,7 @@ def _queries(conn: Connection) -> Iterator[_Query]:
 
 def _receipt_queries(conn: Connection) -> Iterator[_Query]:
     yield (
-        "H9",
+        "each event is stored once",
         "two receipts have the same event identity",
         # Selects only the indexed column, so that the table itself is not read.
         select(receipts.c.identity_digest)
@@ -115,7 +115,7 @@ def _receipt_queries(conn: Connection) -> Iterator[_Query]:
         )
     )
     yield (
-        "H14",
+        "each event is handled or reviewed",
         "an accepted event has no handler task",
         select(receipts.c.receipt_id).where(
             receipts.c.disposition.in_(["accepted", "released"]),
@@ -134,7 +134,7 @@ def _receipt_queries(conn: Connection) -> Iterator[_Query]:
         incidents.c.subject_kind == "receipt",
     )
     yield (
-        "H14",
+        "each event is handled or reviewed",
         "a quarantined event lacks an open quarantine record, an owner or an incident",
         select(receipts.c.receipt_id).where(
             receipts.c.disposition == "quarantined", or_(~is_quarantined, ~has_incident)
@@ -144,7 +144,7 @@ def _receipt_queries(conn: Connection) -> Iterator[_Query]:
 
 def _effect_queries() -> Iterator[_Query]:
     yield (
-        "E1",
+        "each effect has its own key",
         "two effects have the same idempotency key",
         select(effects.c.idempotency_key)
         .group_by(effects.c.idempotency_key)
@@ -154,7 +154,7 @@ def _effect_queries() -> Iterator[_Query]:
         select(func.count()).where(attempts.c.task_id == effects.c.effect_id).scalar_subquery()
     )
     yield (
-        "E8",
+        "each attempt is recorded",
         "the attempt counter differs from the number of stored attempts",
         select(effects.c.effect_id).where(effects.c.attempt_no != attempt_count),
     )
@@ -164,12 +164,12 @@ def _effect_queries() -> Iterator[_Query]:
         attempts.c.ended_at.is_(None),
     )
     yield (
-        "E8",
+        "each attempt is recorded",
         "the effect is being sent but has no open attempt",
         select(effects.c.effect_id).where(effects.c.state == "sending", ~is_open),
     )
     yield (
-        "E21",
+        "an effect's state matches its evidence",
         "the effect is completed or ready to send, but an attempt has an unknown outcome",
         select(effects.c.effect_id).where(
             effects.c.first_unknown_attempt.is_not(None),
@@ -177,14 +177,14 @@ def _effect_queries() -> Iterator[_Query]:
         ),
     )
     yield (
-        "E21",
+        "an effect's state matches its evidence",
         "the effect's state is unknown, but no attempt has an unknown outcome",
         select(effects.c.effect_id).where(
             effects.c.state == "unknown", effects.c.first_unknown_attempt.is_(None)
         ),
     )
     yield (
-        "E36",
+        "each waiting effect has a task",
         "the effect is waiting, but has no row in the table of tasks",
         select(effects.c.effect_id).where(
             effects.c.state.in_(["pending", "retry", "accepted", "unknown"]),
@@ -192,7 +192,7 @@ def _effect_queries() -> Iterator[_Query]:
         ),
     )
     yield (
-        "E21",
+        "an effect's state matches its evidence",
         "the effect is completed without stored evidence",
         select(effects.c.effect_id).where(_is_completed_without_evidence()),
     )
@@ -229,7 +229,7 @@ def _is_completed_without_evidence() -> ColumnElement[bool]:
 
 def _retention_queries() -> Iterator[_Query]:
     yield (
-        "H37",
+        "only completed work is erased",
         "the event was erased before its work was completed",
         select(receipts.c.receipt_id).where(
             receipts.c.erased_level > 0,
@@ -239,7 +239,7 @@ def _retention_queries() -> Iterator[_Query]:
         ),
     )
     yield (
-        "H37",
+        "only completed work is erased",
         "the effect was erased before it was completed",
         select(effects.c.effect_id).where(
             effects.c.erased_level > 0, effects.c.state.not_in(_TERMINAL)
@@ -249,7 +249,7 @@ def _retention_queries() -> Iterator[_Query]:
 
 def _operator_queries(conn: Connection) -> Iterator[_Query]:
     yield (
-        "H42",
+        "each manual decision is audited",
         "the quarantine was resolved without an actor or a reason",
         select(quarantine.c.receipt_id).where(
             quarantine.c.decision != "open",
@@ -258,7 +258,7 @@ def _operator_queries(conn: Connection) -> Iterator[_Query]:
     )
     subject = "effect/" + uuid_text(conn, reconciliations.c.effect_id)
     yield (
-        "H42",
+        "each manual decision is audited",
         "the effect was resolved manually without an audit record",
         select(reconciliations.c.effect_id).where(
             reconciliations.c.method == "operator",
@@ -298,7 +298,9 @@ def _check_fingerprints_and_keys(db: AppConnection, limit: int) -> list[BrokenIn
         if is_canonical and _fingerprint(db, row.payload) != row.fingerprint:
             violations.append(
                 BrokenInvariant(
-                    "E3", str(row.effect_id), "the payload does not match its fingerprint"
+                    "an effect's request never changes",
+                    str(row.effect_id),
+                    "the payload does not match its fingerprint",
                 )
             )
         # The key of a retry derives from that of the rejected effect, which may have been deleted.
@@ -310,7 +312,9 @@ def _check_fingerprints_and_keys(db: AppConnection, limit: int) -> list[BrokenIn
             if row.idempotency_key not in keys:
                 violations.append(
                     BrokenInvariant(
-                        "E3", str(row.effect_id), "the idempotency key differs from the derived one"
+                        "an effect's request never changes",
+                        str(row.effect_id),
+                        "the idempotency key differs from the derived one",
                     )
                 )
     return violations[:SHOWN_MAX]
