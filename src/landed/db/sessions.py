@@ -62,7 +62,7 @@ _LOGGER: Final = logging.getLogger("landed")
 
 
 class UncommittedCalls:
-    """The calls such as ``later`` that a session has yet to commit or roll back (rule K19).
+    """The calls such as ``later`` that a session has yet to commit or roll back.
 
     If its transaction ends in any other way, the source lines of those calls are logged.
     """

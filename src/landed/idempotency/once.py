@@ -1,4 +1,4 @@
-"""``@landed.once``: the life of one request, in any framework (rules K15 to K18, K23 to K26, and K29).
+"""``@landed.once``: the life of one request, in any framework.
 
 The outermost middleware creates a ``RequestAttempt`` and finishes it. In between, the decorator claims the key
 and starts the function. Landed observes only how the function ends, and nothing that it does.

@@ -1,4 +1,4 @@
-"""The last writes of requests under ``once`` that a database outage has delayed (rule K29).
+"""The last writes of requests under ``once`` that a database outage has delayed.
 
 Only this process knows how such a request ended. If it forgot that, the key would need an operator.
 """

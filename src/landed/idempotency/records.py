@@ -299,7 +299,7 @@ class KeyClaim:
         self.may_own = True
         self.is_owned = self._execute(conn, _INSERT)
         self.may_own = self.is_owned
-        # After the insert, so that a key which is absent after its deadline stays absent (rule K8).
+        # After the insert, so that a key which is absent after its deadline stays absent.
         expires_us = self.operation.expires_us
         if expires_us is not None and conn.execute(select(_now(conn))).scalar_one() > expires_us:
             raise key_problem(ProblemCode.EXPIRED)
@@ -460,7 +460,7 @@ class KeyStatus:
 
 
 def tombstone(conn: Connection, operation: KeyedOperation) -> KeyStatus:
-    """Block a key unless a request has it, and return its status (rule K10)."""
+    """Block a key unless a request has it, and return its status."""
     claim = KeyClaim(operation, Timing())
     if claim.insert(
         conn, CallOutcome(RowState.TOMBSTONED, STATUS_OF[ProblemCode.TOMBSTONED], None)
@@ -470,7 +470,7 @@ def tombstone(conn: Connection, operation: KeyedOperation) -> KeyStatus:
 
 
 def key_status(conn: Connection, operation: KeyedOperation) -> KeyStatus:
-    """Return a key's status, which is never ``ABSENT`` while a request has the key (rule K11)."""
+    """Return a key's status, which is never ``ABSENT`` while a request has the key."""
     claim = KeyClaim(operation, Timing())
     if claim.insert(conn, NO_RESPONSE):  # a SELECT would miss an uncommitted row
         conn.execute(delete(keys).where(keys.c.key_digest == claim.digest))
@@ -551,7 +551,7 @@ def resolve(conn: Connection, digest: bytes, response: StoredResponse) -> bool:
     return conn.execute(statement).rowcount == 1
 
 
-# --- Erasure. The keys remain, so a retry is still not executed (rule K13).
+# --- Erasure. The keys remain, so a retry is still not executed.
 
 
 def erase_expired(conn: Connection, ttl_us: int, *, rows_max: int) -> int:

@@ -74,7 +74,7 @@ def read_expiry(lines: list[tuple[str, str]]) -> int | None:
 def hash_request(
     method: str, host: str, path: str, query: str, content_type: str, body: bytes, length: str = ""
 ) -> bytes:
-    """Return the fingerprint of a request (rule K2).
+    """Return the fingerprint of a request.
 
     Only the first ``PREFIX_BYTES`` of ``body`` count, and then ``length``, its ``Content-Length``. A retry may
     choose another multipart boundary, and another layout for JSON of up to 64 KiB.

@@ -1,4 +1,4 @@
-"""``landed.run``: a function whose key, writes and return value commit together (rules K5 to K7)."""
+"""``landed.run``: a function whose key, writes and return value commit together."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """Verification of deliveries, and the identity and fingerprint of their events.
 
-Live traffic and backfills use the same code (rule H28). Verification does no I/O. It calls the
+Live traffic and backfills use the same code. Verification does no I/O. It calls the
 application's validators, which may be slow, so it must not run on the event loop.
 """
 
@@ -64,7 +64,7 @@ def read_provider_events(
     """Parse a webhook request whose signature is valid, and return the events that it contains.
 
     A part that cannot be parsed is returned too, with ``parse_error`` set, so that it can be stored
-    for review (rule H45). A delivery without events gives a placeholder, so that it has a receipt (rule H200).
+    for review. A delivery without events gives a placeholder, so that it has a receipt.
     """
     content_type = next(map(to_storable, headers.get("content-type", ())), None)
 
@@ -139,7 +139,7 @@ def store_fingerprint_schemes(database: Database, registry: Registry) -> dict[st
 STORED_HEADERS: Final = frozenset({"content-type", "webhook-id", "webhook-timestamp", "user-agent"})
 """Stored along with ``ce-*`` and the source's own list.
 
-Signatures and tokens are never stored (rule H7).
+Signatures and tokens are never stored.
 """
 _HEADER_CHARS_MAX: Final = 1024
 
@@ -160,7 +160,7 @@ class Delivery:
     is_stale_approved: bool = False
     """Whether an approved backfill accepts an old timestamp.
 
-    The signature must still be valid (rule H5).
+    The signature must still be valid.
     """
 
 
@@ -191,8 +191,7 @@ class DeliveryVerifier:
     def admit(self, delivery: Delivery, source: str) -> AdmittedDelivery | RejectedDelivery:
         """Verify a webhook request to the source named ``source``, and parse and classify its events.
 
-        Returns the parsed events, ready to be stored, or the rejection to send back. See rule H2 in
-        docs/development/rules.
+        Returns the parsed events, ready to be stored, or the rejection to send back.
         """
         source_config = sources_of(self.registry)[source]
         if source_config.authentication is None:

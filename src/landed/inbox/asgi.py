@@ -29,8 +29,7 @@ HttpResponse = tuple[int, list[tuple[bytes, bytes]], bytes]
 
 # --- Error responses (RFC 9457)
 #
-# The status is never 500, a redirect or 410. Senders treat 410 as a request to stop permanently
-# (rule H6).
+# The status is never 500, a redirect or 410. Senders treat 410 as a request to stop permanently.
 
 _READY_S: Final = 2.0
 MEDIA_TYPE: Final = b"application/problem+json"

@@ -1,6 +1,6 @@
 """``landed.inbox``: a source whose events are messages from a broker.
 
-A broker cannot be sent an error response, so every message becomes a receipt (rule BR3). The message's own id, type
+A broker cannot be sent an error response, so every message becomes a receipt. The message's own id, type
 and key are stored as pseudo-headers. A quarantined message can thus be parsed again after the options change.
 """
 

@@ -59,7 +59,7 @@ def read_pages(
     has the effect of ``confirm_list`` for this call.
 
     Raises:
-        ConfigurationError: The listed events are not the source's, or may be another source's (rule H202).
+        ConfigurationError: The listed events are not the source's, or may be another source's.
     """
     config = sources_of(registry)[source]
     assert config.parse is not None, "every source with a provider has one"

@@ -150,7 +150,7 @@ def classify(event: DeliveredEvent, source_config: SourceConfig) -> Disposition:
     """Decide whether a verified event is accepted, ignored or quarantined for review.
 
     It is quarantined if it cannot be parsed, fails validation, or has a type that is neither
-    handled nor ignored. See rules H17, H28 in docs/development/rules.
+    handled nor ignored.
     """
     if event.parse_error is not None:
         return QuarantinedEvent(QuarantineReason.UNPARSEABLE, event.parse_error)
@@ -189,7 +189,7 @@ def is_ignored(type: str, patterns: frozenset[str]) -> bool:
 def is_too_old(event: DeliveredEvent, floor_us: int | None) -> bool:
     """Return whether an event occurred before ``floor_us``, in microseconds since 1970.
 
-    The floor follows from the source's ``max_event_age`` (rule H40). Returns ``False`` if the event
+    The floor follows from the source's ``max_event_age``. Returns ``False`` if the event
     has no time or ``floor_us`` is ``None``.
     """
     return floor_us is not None and event.occurred_us is not None and event.occurred_us < floor_us

@@ -40,7 +40,7 @@ class DeliveredEvent:
     """An event parsed from a webhook or broker message, before it is validated and stored.
 
     ``event_source`` and ``id`` identify it for duplicate detection. They are used exactly as received,
-    without trimming, case folding or Unicode normalization (rule H13).
+    without trimming, case folding or Unicode normalization.
     """
 
     event_source: str
@@ -86,8 +86,7 @@ class Verified:
     signed_us: int | None = None
     """The signed timestamp of this delivery attempt, or a broker's timestamp, in microseconds since 1970."""
     result: str = "verified"
-    """``verified``, or ``verified-stale-approved`` if an approved backfill accepted an old timestamp.
-    """
+    """``verified``, or ``verified-stale-approved`` if an approved backfill accepted an old timestamp."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -76,7 +76,7 @@ def release(
     """Take an event out of quarantine and enqueue it, if it now passes the handlers' validation.
 
     All changes, including closing its incident, are made in the caller's transaction. Effects
-    that already exist are not changed or repeated. See rule H18 in docs/development/rules.
+    that already exist are not changed or repeated.
 
     Raises:
         ActionRejectedError: The event is unknown, already resolved, erased or still not acceptable.

@@ -85,8 +85,7 @@ class NewReceipt:
     disposition: Disposition
     fingerprint: Fingerprint
     fingerprint_under: Callable[[str], Fingerprint | None]
-    """Returns the payload's fingerprint under a named scheme, or ``None`` if the scheme is unknown.
-    """
+    """Returns the payload's fingerprint under a named scheme, or ``None`` if the scheme is unknown."""
     handlers: tuple[str, ...]
     """The names of the event's handlers. Each gets one task."""
     owner: str
@@ -237,7 +236,7 @@ class StoredReceipt(NamedTuple):
 class DuplicateReceipt(NamedTuple):
     """The result of receiving an event that is already stored with the same id and payload.
 
-    The event is not stored again. See rule H10 in docs/development/rules.
+    The event is not stored again.
     """
 
     receipt_id: UUID
@@ -247,7 +246,7 @@ class DuplicateReceipt(NamedTuple):
 class ConflictingReceipt(NamedTuple):
     """The result of receiving an event whose id is already stored with a different payload.
 
-    The stored event is unchanged (rule H11). ``is_new`` is false if this differing payload was seen
+    The stored event is unchanged. ``is_new`` is false if this differing payload was seen
     before.
     """
 
@@ -265,7 +264,7 @@ def store_receipts(db: AppConnection, arrivals: Sequence[NewReceipt]) -> list[Re
     instead.
 
     The insert precedes the duplicate lookup, so that two concurrent deliveries of one event cannot
-    both be stored (rule H9).
+    both be stored.
     """
     if not arrivals:
         return []
@@ -601,7 +600,7 @@ def close_quarantine(db: AppConnection, receipt_id: UUID, *, to: str, by: str, w
     """Mark a quarantined event as ``released`` or ``rejected``, and close its incident.
 
     This also removes the placeholder that made later events with the same ordering key wait. Returns
-    ``False`` if the event was already resolved. See rule H19 in docs/development/rules.
+    ``False`` if the event was already resolved.
     """
     result = db.conn.execute(
         update(quarantine)
@@ -679,7 +678,7 @@ def accept_ignored(conn: Connection, receipt_id: UUID) -> bool:
 def _handle_resent(db: AppConnection, arrival: NewReceipt, existing: _ExistingReceipt) -> bool:
     """Enqueue a redelivered event that was quarantined or ignored, if a handler accepts it now.
 
-    Returns whether it was enqueued. See rule H51 in docs/development/rules.
+    Returns whether it was enqueued.
     """
     id = existing.receipt_id
     if not isinstance(arrival.disposition, AcceptedEvent):

@@ -419,7 +419,7 @@ class TokenBuckets:
 # --- Group commit
 #
 # Concurrent requests share one transaction. One group is committed while the next one
-# forms. No request is acknowledged before its group has committed (rule H8).
+# forms. No request is acknowledged before its group has committed.
 
 ALONE_S: Final = 2.0
 """The time limit for retrying a failed group's deliveries one by one.

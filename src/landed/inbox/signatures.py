@@ -1,7 +1,7 @@
-"""Verification of webhook signatures over the raw body, before it is parsed (rule H1).
+"""Verification of webhook signatures over the raw body, before it is parsed.
 
 Supports Standard Webhooks (``v1`` HMAC-SHA-256 and ``v1a`` Ed25519) and a configurable HMAC scheme
-for providers with their own header. The work per delivery is bounded (rule H4). Comparisons take
+for providers with their own header. The work per delivery is bounded. Comparisons take
 constant time, and malformed tokens are skipped.
 """
 

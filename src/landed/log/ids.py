@@ -47,8 +47,7 @@ class AggregateKey:
     """An aggregate's key: the UUIDs of its organization, type and instance.
 
     Any 128-bit value is valid in each part, including zero. The key is stored as 48 bytes, because
-    it is hashed, compared and serialized far more often than its parts are read. See rule G1 in
-    docs/development/rules.
+    it is hashed, compared and serialized far more often than its parts are read.
     """
 
     __slots__ = ("packed",)

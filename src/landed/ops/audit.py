@@ -24,7 +24,7 @@ from landed.inbox.classification import SourceConfig
 from landed.inbox.receipts import RECEIPT, Routes
 from landed.worker.store.tasks import all_tasks
 
-# --- Operator actions (rule H42)
+# --- Operator actions
 
 Details = Mapping[str, object]
 
@@ -214,7 +214,7 @@ def reject_quarantine(db: AppConnection, action: Action, receipt_id: UUID) -> Ac
     return perform(db, action, "quarantine.reject", f"receipt/{receipt_id}", work)
 
 
-# --- Payload access (rule H44)
+# --- Payload access
 
 REVEAL: Final = "payload.reveal"
 """The audit action for showing a payload."""

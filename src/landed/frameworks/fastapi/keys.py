@@ -151,7 +151,7 @@ def _name_route(request: Request) -> str:
     segments = scope["path"].removeprefix(scope.get("root_path", "")).split("/")
     prefix = segments[: len(segments) - route_path.count("/") - own_slashes]
     if any(value not in prefix for name, value in values.items() if name not in own_names):
-        return f"/{HIDDEN}{route_path}"  # its segments would show an argument (rule V15)
+        return f"/{HIDDEN}{route_path}"  # its segments would show an argument
     names = {value: f"{{{name}}}" for name, value in values.items() if name not in own_names}
     return "/".join(names.get(segment, segment) for segment in prefix) + route_path
 

@@ -134,7 +134,7 @@ async def batches_of(read: Read, fetch: Callable[[Read], Awaitable[Page]]) -> As
     """Yield each batch of events that matches a read request, exactly once.
 
     No connection is held between pages, so the caller can write while iterating, even with a pool
-    of one connection. See rules P24 to P26 in docs/development/rules.
+    of one connection.
 
     Args:
         read: The aggregate to read and the filters to apply.
@@ -323,7 +323,7 @@ class Log(ABC):
         """Delete one or more aggregates atomically.
 
         Unlike writes, deletes are not checked for duplicates: the log executes a retry as a new
-        request. See rule D13 in docs/development/rules.
+        request.
         """
         check_shape(delete)
         await self.ask(delete, Deleted, timeout_s)

@@ -203,7 +203,7 @@ class PoolConnection(asyncio.BufferedProtocol):
         """Buffer a request, to be written to the socket by the next ``flush``.
 
         If the connection fails after this call, assume that the server may have received the
-        request. See rule P1 in docs/development/rules.
+        request.
         """
         assert self.is_open
         request.sent_over = self

@@ -37,7 +37,7 @@ from landed.log.errors import (
 # many to open, and whether to reject the remaining requests. Requests are written in the same event
 # loop iteration, so a cancellation cannot occur between assigning and sending.
 #
-# Invariants (rules P12, P13), checked by tests/log/client/test_connection_assignment.py:
+# Invariants, checked by tests/log/client/test_connection_assignment.py:
 #
 # 1. A connection carries one kind of request unless all slots are taken. ALONE never shares.
 # 2. A connection has at most ``depth`` pending requests, and takes none while it has ``bytes_max``
@@ -309,8 +309,6 @@ class Breaker:
     """A circuit breaker that suspends connection attempts to an unreachable server.
 
     Only failed connection attempts open it. Broken connections and cancelled calls do not.
-
-    See rule P15 in docs/development/rules.
     """
 
     def __init__(self, cooldown_s: float) -> None:
@@ -575,8 +573,7 @@ class Node:
     def _live_requests(self, now: float) -> Iterator[PendingRequest]:
         """Yield the queued requests that are neither cancelled nor past their deadline.
 
-        Skipping an expired request guarantees that it never reaches the server. See rule P4 in
-        docs/development/rules.
+        Skipping an expired request guarantees that it never reaches the server.
         """
         return (
             request for request in self._waiting if request.is_awaited and request.give_up_at > now

@@ -69,7 +69,7 @@ from landed.log.protocol.messages import (
 DISCOVERED_MAX: Final = 16
 """Maximum addresses learned from redirects, in addition to the configured ones."""
 VISITS_MAX: Final = 2
-"""Maximum attempts per node in one search, which ends redirect loops (rule P19)."""
+"""Maximum attempts per node in one search, which ends redirect loops."""
 
 
 class AddressBook:
@@ -324,8 +324,7 @@ class Cluster:
     async def close(self, grace_s: float) -> None:
         """Close the pool's connections to all servers, and reject new requests.
 
-        Pending requests get ``grace_s`` seconds to finish, and are then aborted. See rule P16 in
-        docs/development/rules.
+        Pending requests get ``grace_s`` seconds to finish, and are then aborted.
         """
         if self._loop is not None:
             self._check_owner()
@@ -382,7 +381,7 @@ class Cluster:
 # --- Routing of requests to nodes, with redirects and retries.
 #
 # A write is sent to another node only if it was not sent or was definitely rejected, never after an
-# unknown outcome (rules P2, P3). A read can also be retried after a lost connection.
+# unknown outcome. A read can also be retried after a lost connection.
 
 BUSY_FIRST_S: Final = 0.025
 BUSY_LAST_S: Final = 0.5
@@ -444,8 +443,6 @@ async def _try_nodes(
 
     ``result`` is the result from the first server, which was already tried. Return the success
     response, or ``None`` if no server accepted the request.
-
-    See rule P18 in docs/development/rules.
     """
     address: NodeAddress | None = search.first
     while address is not None:
@@ -564,8 +561,6 @@ async def send_read(
     """Send a read to the leader, or to other nodes if the policy allows.
 
     Follows redirects, and waits up to ``leader_search_timeout_s`` for a leader.
-
-    See rules P22, P23 in docs/development/rules.
 
     Raises:
         ReadTimeoutError: The response timed out. The read is not tried on another node.

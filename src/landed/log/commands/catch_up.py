@@ -1,7 +1,6 @@
 """Catch-up: folding an aggregate's new events while searching them for the current request.
 
-Every attempt starts with a catch-up, except a first attempt that uses the projection's state (rule
-S8). The expected version of a write is the version that its attempt read up to.
+Every attempt starts with a catch-up, except a first attempt that uses the projection's state. The expected version of a write is the version that its attempt read up to.
 """
 
 from __future__ import annotations
@@ -64,7 +63,7 @@ Epoch = tuple[UUID, int]
 
 @dataclass(slots=True)
 class KnownLog:
-    """The identity of the log from which the cached states come (rule S32).
+    """The identity of the log from which the cached states come.
 
     A restored log can have other events under the same version, so every write names this identity.
     """
@@ -302,8 +301,6 @@ async def _restart_after_trim(
 
     If the first remaining event is a snapshot of the whole state, return an initial state and the
     first page to apply to it. Otherwise return ``CannotFold``, because the state cannot be rebuilt.
-
-    See rule S11 in docs/development/rules.
     """
     trimmed_fault = CannotFold(
         FaultKind.TRIMMED,
@@ -331,7 +328,7 @@ async def _classify_missing(
     """Find out why a read of an aggregate returned "not found".
 
     Return ``view`` unchanged if the aggregate is new, or ``CannotFold`` if it was deleted or lost.
-    Return ``None`` if it does exist. See rule S12 in docs/development/rules.
+    Return ``None`` if it does exist.
     """
     if view.version == 0 and not verify_missing:
         return view
@@ -354,8 +351,6 @@ def is_different_command(stored_fingerprint: bytes | None, fingerprint: bytes) -
 
     The commands are compared by fingerprint, a hash of their operation and arguments. A stored
     fingerprint of None matches any command.
-
-    See rule S2 in docs/development/rules.
     """
     return stored_fingerprint is not None and stored_fingerprint != fingerprint
 
@@ -421,7 +416,7 @@ async def find_owner(
     """Find out whether the event with sequence number ``client_seq`` is the current request's.
 
     Each client numbers its events, so that the log can detect duplicate writes. Only the events of
-    ``client_id`` are searched (rule S21).
+    ``client_id`` are searched.
 
     Returns:
         ``OwnEvent`` if the event has the id ``event_id``, ``ForeignEvent`` if it has another id, or

@@ -185,7 +185,7 @@ class SafeLoop(Generic[S]):
                 (view,) = await reader.load((key,), None)
             # Verify "not found", so that a deleted aggregate is not returned as an empty one.
             caught_up = await catch_up(reader, view, None, verify_missing=True)
-            # A read cannot show that the log has other events under the cached versions (rule S32).
+            # A read cannot show that the log has other events under the cached versions.
             while view.version and await reader.was_restored():
                 (view,) = await reader.load((key,), None)
                 caught_up = await catch_up(reader, view, None, verify_missing=True)

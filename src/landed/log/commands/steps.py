@@ -86,7 +86,7 @@ _MAY_BE_STALE: Final = (
 )
 """Rejections that a write based on stale states can cause."""
 _REVERSIBLE: Final = (StepResult.CONFLICT, StepResult.IN_FLIGHT, StepResult.MISSING)
-"""Rejections that may be caused by a write that is not durable yet (rule S18)."""
+"""Rejections that may be caused by a write that is not durable yet."""
 
 _tuple_new = tuple.__new__
 """Builds named tuples on the hot path, at a third of the constructor's cost."""
@@ -181,7 +181,7 @@ class Execution(Generic[S, R]):
         """Whether an earlier write attempt, or a delayed duplicate of it, may still be committed."""
         if self.command.may_skip_targets:
             # A newer version of a skipped target proves nothing until the attempts have been
-            # evaluated (rule S34).
+            # evaluated.
             return bool(self.unknown_attempts or self.rejected_attempts)
         return bool(self.unknown_attempts) or any(
             can_commit(attempt, self.views) for attempt in self.rejected_attempts
@@ -269,7 +269,7 @@ async def catch_up_targets(execution: Execution[S, R]) -> StepResult:
         views = list(enumerate(execution.views))
         if execution.command.may_skip_targets:
             # An attempt leaves no trace in a target that it skipped. If that target has changed,
-            # only a later read of the first target proves that it did not commit (rule S34).
+            # only a later read of the first target proves that it did not commit.
             views.reverse()
         for index, view in views:
             caught_up = await catch_up(
@@ -279,7 +279,7 @@ async def catch_up_targets(execution: Execution[S, R]) -> StepResult:
                 # There are no new events, and this view was already checked.
                 continue
             if isinstance(caught_up, CannotFold):
-                # Another part may still prove that the whole request committed (rule S24).
+                # Another part may still prove that the whole request committed.
                 execution.fault = caught_up
                 continue
             execution.views = (*execution.views[:index], caught_up, *execution.views[index + 1 :])
@@ -375,7 +375,7 @@ async def record_result(execution: Execution[S, R]) -> StepResult:
     """Cache a committed command's result and the new states of its aggregates, atomically.
 
     If the cache cannot be written, the command still succeeds. Its events are in the log, and are
-    applied the next time the aggregate is read. See rule S14 in docs/development/rules.
+    applied the next time the aggregate is read.
     """
     assert execution.write is not None
     parts = execution.write.parts[: len(execution.views)]  # without the epoch guard
@@ -431,8 +431,6 @@ async def verify_sequence(execution: Execution[S, R]) -> StepResult:
 
     The log detects duplicates by the client's sequence number. Return ``OWN_EVENT`` if this
     request's own event has that number, or ``OTHER_REQUEST`` if another request used it.
-
-    See rule S20 in docs/development/rules.
     """
     result = await _find_owners(execution, execution.attempt, execution.attempt.written_parts)
     if result is StepResult.UNWRITTEN:
@@ -642,7 +640,7 @@ def _check_fingerprint(
 async def _check_same_log(execution: Execution[S, R]) -> StepResult | None:
     """Return None if the command's states come from the log that is running now, or else a failure.
 
-    An outcome without a write needs this check, because no epoch guard protects it (rule S32).
+    An outcome without a write needs this check, because no epoch guard protects it.
     """
     try:
         if not await execution.reader.was_restored():

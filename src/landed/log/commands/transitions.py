@@ -152,7 +152,7 @@ TRANSITIONS: Final[dict[tuple[LoopStep, StepResult], LoopTransition]] = {
     (LoopStep.CATCH_UP, StepResult.NO_HIT): LoopTransition(_KEEP, LoopStep.EVALUATE),
     (LoopStep.CATCH_UP, StepResult.READ_FAILED): _back_off(_KEEP),
     (LoopStep.CATCH_UP, StepResult.BROKEN): LoopTransition(_KEEP, End.FAULT),
-    # Never derive a new sequence before the unknown attempts are evaluated (rule S16).
+    # Never derive a new sequence before the unknown attempts are evaluated.
     (LoopStep.EVALUATE, StepResult.CLEAR): LoopTransition(_KEEP, LoopStep.DECIDE),
     (LoopStep.EVALUATE, StepResult.LIVE): LoopTransition(_KEEP, LoopStep.DECIDE),
     (LoopStep.EVALUATE, StepResult.DEAD): LoopTransition(_DERIVE, LoopStep.DECIDE),
@@ -205,8 +205,6 @@ TRANSITIONS: Final[dict[tuple[LoopStep, StepResult], LoopTransition]] = {
 def choose_final_state(last_failure: StepResult, *, is_outcome_unknown: bool) -> End:
     """Return the final state of a command that has run out of attempts or time.
 
-    See rule S18 in docs/development/rules.
-
     Args:
         last_failure: The result of the last failed read or write.
         is_outcome_unknown: Whether an attempt, or a delayed duplicate of one, may still commit.
@@ -228,13 +226,13 @@ class WriteAttempt(NamedTuple):
     client_seqs: tuple[int, ...]
     """The lowest sequence of each part."""
     guards: tuple[int, ...]
-    """The expected version of each part, from that attempt's own catch-up (rule S9)."""
+    """The expected version of each part, from that attempt's own catch-up."""
     skipped: tuple[int, ...] = ()
     """The indexes of the parts without events."""
 
     @property
     def written_parts(self) -> tuple[int, ...]:
-        """The indexes of the parts with events. Only their sequences were sent (rule S35)."""
+        """The indexes of the parts with events. Only their sequences were sent."""
         return tuple([index for index in range(len(self.guards)) if index not in self.skipped])
 
 

@@ -137,7 +137,7 @@ class Head(Struct, frozen=True, gc=False):
     allow_recreate: bool
     allow_continuation: bool
     last_ms: int
-    """Server time, client and user of the newest record of any kind (rule N4)."""
+    """Server time, client and user of the newest record of any kind."""
     last_client: ClientId
     last_user: UserId | None
 
@@ -182,7 +182,7 @@ class Appended(NamedTuple):
     """The new version of each part that has events, in order.
 
     Empty for a multi-part write sent to a server, because the protocol does not return those
-    versions (rule W12).
+    versions.
     """
 
 
@@ -208,7 +208,7 @@ class Page(NamedTuple):
     next_version: int | None
     """First version of the next page, or ``None`` on the last page.
 
-    An empty page is not necessarily the last (rule R10).
+    An empty page is not necessarily the last.
     """
 
 
@@ -246,8 +246,8 @@ class FeedPage(NamedTuple):
 
 
 # --- Rejections: the attempt changed nothing ---
-# `key` identifies the rejected part. It is not transmitted (rule M3), so it is None on a client.
-# A number is None, never 0, if the node did not report it (rule A3).
+# `key` identifies the rejected part. It is not transmitted, so it is None on a client.
+# A number is None, never 0, if the node did not report it.
 
 
 @_distinct_type
@@ -271,7 +271,6 @@ class SequenceTaken(NamedTuple):
 
     The same client has already written this or a higher number to the aggregate. This does not
     prove that the rejected events are stored, because a different request may have used the number.
-    See rule I12 in docs/development/rules.
     """
 
     key: AggregateKey | None
@@ -283,8 +282,7 @@ class SequenceTaken(NamedTuple):
 class SequenceInFlight(NamedTuple):
     """Rejection of a write that may duplicate one that is still being committed.
 
-    The pending write is from the same client and has the same or a higher sequence number. See rule
-    I9 in docs/development/rules.
+    The pending write is from the same client and has the same or a higher sequence number.
     """
 
     key: AggregateKey | None

@@ -63,7 +63,7 @@ class AggregateChange(NamedTuple):
     key: AggregateKey
     head: Head
     highest_seq: int
-    """The highest client_seq of the new batch; 0 for trims and deletes, which have none (rule I16)."""
+    """The highest client_seq of the new batch; 0 for trims and deletes, which have none."""
 
 
 AdmittedChanges = tuple[AggregateChange, ...]
@@ -75,8 +75,7 @@ def validate_write(
 ) -> AdmittedChanges | Rejection:
     """Check a write, and return the new state of each aggregate or the first rejection.
 
-    Nothing is stored. If the write is invalid for one aggregate, all of it is rejected. See rules
-    M1 and M3 in docs/development/rules.
+    Nothing is stored. If the write is invalid for one aggregate, all of it is rejected.
 
     Args:
         write: One or more parts, each for a different aggregate.
@@ -93,7 +92,7 @@ def validate_write(
         head = state.head(part.key)
         rejection = _check_existence(part, head)
         # Check the version first. A writer with a stale view must get a conflict, because handling a
-        # duplicate-sequence error instead would apply the write twice (rules W3, W5, W6, I13).
+        # duplicate-sequence error instead would apply the write twice.
         if rejection is None and part.expected_version not in (None, head.version):
             rejection = VersionConflict(part.key, part.expected_version, head.version)
         if rejection is None and part.enforce_sequence:
@@ -117,10 +116,10 @@ def _check_sequence(
     committed_seq = state.highest_seq(key, client_id)
     in_flight = state.in_flight(key, client_id)
     used_seq = committed_seq if in_flight is None or in_flight < committed_seq else in_flight
-    # "Already written" would be untrue if the flush fails (rules I3, I9).
+    # "Already written" would be untrue if the flush fails.
     if in_flight is not None and in_flight >= lowest:
         return SequenceInFlight(key, used_seq, lowest)
-    if committed_seq and lowest <= committed_seq:  # 0 is not a sequence (rule I8)
+    if committed_seq and lowest <= committed_seq:  # 0 is not a sequence
         return SequenceTaken(key, committed_seq, lowest)
     # The highest sequence never decreases, so one huge value would lock the client out.
     if seq_jump_max and highest > used_seq + seq_jump_max:
@@ -133,8 +132,7 @@ def validate_delete(
 ) -> AdmittedChanges | Rejection:
     """Check a delete request, and return the new state of each aggregate or a rejection.
 
-    If one aggregate is missing and another has a version conflict, the missing one is reported. See
-    rule D2 in docs/development/rules.
+    If one aggregate is missing and another has a version conflict, the missing one is reported.
     """
     for part in delete.parts:
         if state.head(part.key).lifecycle is not Lifecycle.LIVE:
@@ -145,7 +143,7 @@ def validate_delete(
         if part.expected_version not in (None, head.version):
             conflict = VersionConflict(part.key, part.expected_version, head.version)
             return _add_other_conflicts(conflict, delete.parts, state)
-        # Version and event_seq stay as they are: a later recreate may continue them (rule D4).
+        # Version and event_seq stay as they are: a later recreate may continue them.
         deleted = replace(
             head,
             lifecycle=Lifecycle.DELETED,
@@ -162,7 +160,7 @@ def validate_delete(
 def validate_trim(trim: Trim, state: KnownState, *, now_ms: int) -> AdmittedChanges | Rejection:
     """Check a request to remove old versions. Return the aggregate's new state or a rejection.
 
-    The result is empty if those versions were already removed. See rules T1 and T3 in docs/development/rules.
+    The result is empty if those versions were already removed.
     """
     head = state.head(trim.key)
     if head.lifecycle is not Lifecycle.LIVE:
@@ -201,10 +199,7 @@ def _add_other_conflicts(
 
 
 def _check_form(write: Write) -> Rejection | None:
-    """Return a rejection if a write lacks events or uses the reserved event type 0.
-
-    See rule W2 in docs/development/rules.
-    """
+    """Return a rejection if a write lacks events or uses the reserved event type 0."""
     is_empty = True
     for part in write.parts:
         if part.events:
@@ -218,14 +213,11 @@ def _check_form(write: Write) -> Rejection | None:
 
 
 def _check_existence(part: Part, head: Head) -> Rejection | None:
-    """Reject a write to a missing or deleted aggregate unless it may be created.
-
-    See rule W4 in docs/development/rules.
-    """
+    """Reject a write to a missing or deleted aggregate unless it may be created."""
     if head.lifecycle is Lifecycle.LIVE:
         return None
     if not part.events:
-        # A guard creates nothing. An aggregate that was never written has version 0 (rule W22).
+        # A guard creates nothing. An aggregate that was never written has version 0.
         return AggregateMissing(part.key) if head.lifecycle is Lifecycle.DELETED else None
     if head.lifecycle is Lifecycle.DELETED and not head.allow_recreate:
         return AggregateClosed(part.key)
@@ -233,10 +225,7 @@ def _check_existence(part: Part, head: Head) -> Rejection | None:
 
 
 def _sequence_range(events: tuple[Event, ...]) -> tuple[int, int]:
-    """Return the lowest and highest ``client_seq`` of the events, or ``(0, 0)`` if there are none.
-
-    See rule I6 in docs/development/rules.
-    """
+    """Return the lowest and highest ``client_seq`` of the events, or ``(0, 0)`` if there are none."""
     if len(events) == 1:  # fast path for most writes, saves 2 microseconds
         return events[0].client_seq, events[0].client_seq
     seqs = [event.client_seq for event in events]
@@ -244,10 +233,7 @@ def _sequence_range(events: tuple[Event, ...]) -> tuple[int, int]:
 
 
 def _head_after_append(head: Head, part: Part, write: Write, now_ms: int) -> Head:
-    """Return an aggregate's version and status after one batch of events is appended.
-
-    See rule W10 in docs/development/rules.
-    """
+    """Return an aggregate's version and status after one batch of events is appended."""
     version = head.version + 1
     event_seq = head.event_seq + len(part.events)
     generation = head.generation
@@ -255,10 +241,10 @@ def _head_after_append(head: Head, part: Part, write: Write, now_ms: int) -> Hea
     if head.lifecycle is not Lifecycle.LIVE:
         generation += 1
         if not head.allow_continuation:
-            # The numbering restarts (rule D9).
+            # The numbering restarts.
             version = 1
             event_seq = len(part.events)
-        first_version = version  # versions before the delete stay unreadable (rule D11)
+        first_version = version  # versions before the delete stay unreadable
     last = (now_ms, write.client_id, write.user_id)
     return Head(Lifecycle.LIVE, generation, version, event_seq, first_version, False, False, *last)
 
@@ -273,7 +259,7 @@ def shard_of(key: AggregateKey, limits: Limits) -> int:
 
     An aggregate's key consists of three UUIDs: organization, type and instance. The shard is the
     UUID that ``limits.routing_rule`` selects, modulo the number of shards. Aggregates that share
-    that UUID are therefore on the same shard. See rule G2 in docs/development/rules.
+    that UUID are therefore on the same shard.
     """
     start = _ID_BYTES * ROUTING_RULES.index(limits.routing_rule)
     return int.from_bytes(key.packed[start : start + _ID_BYTES]) % limits.num_shards
@@ -326,8 +312,7 @@ def check_epoch_guard(write: Write, log_id: UUID, restore_epoch: int) -> Write |
     """Reject a write if the log was replaced or restored since the client last saw it.
 
     A client opts in by adding the result of ``build_epoch_guard`` to its write. Return a
-    ``VersionConflict`` if the check fails, and otherwise the write with that guard removed. See
-    rule W23 in docs/development/rules.
+    ``VersionConflict`` if the check fails, and otherwise the write with that guard removed.
     """
     if len(write.parts) < 2:
         return write

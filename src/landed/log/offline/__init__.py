@@ -1,4 +1,4 @@
 """A durable on-device queue that saves events offline and syncs them in order, exactly once.
 
-Use ``DeviceQueue`` or ``AsyncQueue``. The guarantees are listed in docs/development/rules/offline.md.
+Use ``DeviceQueue`` or ``AsyncQueue``.
 """

@@ -340,8 +340,6 @@ def plan_repair(
     - Any other event whose number the log has reached needs manual review. It may have been stored
       and later removed as old history, even if the restored file does not know that it was sent.
 
-    See rule Q18 in docs/development/rules.
-
     Args:
         aggregate: The aggregate's row id in the queue file.
         key: The aggregate's key.

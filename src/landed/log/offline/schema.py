@@ -43,7 +43,7 @@ _BUSY_S: Final = 5.0
 """How long to wait for a lock held by another process."""
 
 _TABLES: Final = (
-    # The client id is generated in the first transaction (rule Q3).
+    # The client id is generated in the first transaction.
     """CREATE TABLE device (
         only_row INTEGER PRIMARY KEY CHECK (only_row = 1),
         client_id BLOB NOT NULL,
@@ -53,7 +53,7 @@ _TABLES: Final = (
         synced INTEGER NOT NULL DEFAULT 0,
         copy_detected INTEGER NOT NULL DEFAULT 0
     )""",
-    # A dedicated counter that never decreases (rule Q2). A row id or MAX + 1 could be reused after
+    # A dedicated counter that never decreases. A row id or MAX + 1 could be reused after
     # a deletion.
     """CREATE TABLE counter (
         only_row INTEGER PRIMARY KEY CHECK (only_row = 1),
@@ -103,8 +103,6 @@ _TABLES: Final = (
 
 def connect_file(path: Path) -> sqlite3.Connection:
     """Open or create a queue file for writing, with every commit flushed to disk.
-
-    See rule Q1 in docs/development/rules.
 
     Raises:
         ConfigurationError: The file cannot be created or opened.

@@ -51,7 +51,7 @@ from landed.log.offline.store import QueueStore
 
 # --- Classification of write errors for the queue's sender.
 #
-# A queue sends no expected version, so a version conflict indicates a bug (rule Q12).
+# A queue sends no expected version, so a version conflict indicates a bug.
 
 _AGGREGATE_FORBIDDEN: Final = 10007
 """The error code for a known device that may not write to this aggregate."""
@@ -70,7 +70,7 @@ class SendAction(StrEnum):
 def choose_action(error: LandedError) -> SendAction:
     """Return the action to take when sending queued events to the log raises this error.
 
-    A write that may or may not have been stored is retried. See rule Q11 in docs/development/rules.
+    A write that may or may not have been stored is retried.
     """
     match error:
         case SequenceTakenError():
@@ -128,8 +128,6 @@ def classify_taken(
     run: Run[AggregateKey], highest_seq: int, owners: Mapping[int, EventId | None]
 ) -> ConfirmedRun | Regressed | NotVisible | Contradiction:
     """Determine which events the log has stored, after it rejected a request as a duplicate.
-
-    See rules Q13 and Q15 in docs/development/rules.
 
     Args:
         run: The events that were sent.

@@ -255,7 +255,7 @@ class QueueStore(QueueFile):
         """Open or create a queue file, and lock it until ``close``.
 
         Raises:
-            StorageInUseError: Another process has the queue open (rule Q4).
+            StorageInUseError: Another process has the queue open.
             IncompatibleStorageError: The file is not a queue.
             ConfigurationError: The file cannot be created.
         """
@@ -472,7 +472,7 @@ class QueueStore(QueueFile):
             return run
 
     def _mark_attempted(self, sql: sqlite3.Connection, run: Run[Any]) -> None:
-        """Record that events may be committed. This must be durable before they are sent (rule Q9)."""
+        """Record that events may be committed. This must be durable before they are sent."""
         if run.last > run.attempted_seq:
             sql.execute(
                 "UPDATE events SET attempted = 1 WHERE aggregate = ? AND state = 0 "

@@ -1,8 +1,7 @@
 """The ``Domain`` and ``Projection`` protocols, and the fold that all projections share.
 
 A projection stores an aggregate's cursor together with the results of recent requests. It must
-update both atomically, because a result is lost if the cursor passes its event without storing it
-(rule S25).
+update both atomically, because a result is lost if the cursor passes its event without storing it.
 """
 
 from __future__ import annotations
@@ -37,7 +36,7 @@ class Domain(Protocol[S]):
 
         Raises:
             UndecodableEventError: The event's type or payload is unknown. Raise it instead of
-                skipping the event, which would produce a wrong state (rule S10).
+                skipping the event, which would produce a wrong state.
         """
 
     def fingerprint_of(self, event: Event, key: AggregateKey, /) -> bytes | None:
@@ -185,7 +184,7 @@ class Projection(Protocol[S]):
 # --- Expiry of stored results.
 #
 # Ages use the log server's time, and remaining lifetimes use a monotonic clock. An incorrect wall
-# clock on a replica therefore cannot shorten the retry window (rule S27).
+# clock on a replica therefore cannot shorten the retry window.
 
 
 class ExpiringResult(NamedTuple, Generic[S]):
@@ -235,7 +234,7 @@ class OwnWrites(NamedTuple):
     client_id: ClientId
     """The current client id. Only its batches advance the client sequence."""
     all_ids: frozenset[ClientId]
-    """The current, previous and upcoming ids. Only their batches yield own results (rule S3)."""
+    """The current, previous and upcoming ids. Only their batches yield own results."""
     life_ms: float
     """The retry window plus its margin, in milliseconds."""
 

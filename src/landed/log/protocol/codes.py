@@ -285,7 +285,7 @@ def error_of(
     if row is None:
         return _unlisted_code_error(failure, is_change=is_change)
     if row.cls is CodeClass.UNKNOWN or (is_change and row.cls is CodeClass.READ_SIDE):
-        # A read changes nothing, whatever the code is (rule A2).
+        # A read changes nothing, whatever the code is.
         build_error = _unknown_outcome_error if is_change else _node_failed
         return build_error(row, failure, key)
     if row.error is _too_large and not is_change:

@@ -18,7 +18,7 @@ from landed.log.storage.interface import ResponseCallback
 _EVENT_OVERHEAD: Final = 64
 """Approximate size of an event without its payload, in memory and on disk."""
 
-# --- Incremental background removal of trimmed and deleted batches (rule C13).
+# --- Incremental background removal of trimmed and deleted batches.
 
 
 class Reclaimer:
@@ -172,7 +172,7 @@ def size_of_change(change: Mutation) -> int:
 
 
 def check_size(change: Mutation, limits: Limits) -> TooLarge | None:
-    """Return ``TooLarge`` for a write with too many events or bytes, otherwise None (rule W21)."""
+    """Return ``TooLarge`` for a write with too many events or bytes, otherwise None."""
     if not isinstance(change, Write):
         return None
     events = sum([len(part.events) for part in change.parts])

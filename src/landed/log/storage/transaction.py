@@ -132,7 +132,7 @@ class CommitGroup:
 
 
 def _number_events(events: tuple[Event, ...], *, last: int) -> tuple[Event, ...]:
-    """Return the events with consecutive ``event_seq`` values that end at ``last`` (rule W11)."""
+    """Return the events with consecutive ``event_seq`` values that end at ``last``."""
     numbered = enumerate(events, start=last - len(events) + 1)
     return tuple([Event(event.client_seq, number, *event[2:]) for number, event in numbered])
 
@@ -197,7 +197,7 @@ def validate_group(
 def _choose_timing(change: Mutation, response: LogResponse, group: CommitGroup) -> ResponseTiming:
     """Return when a request that changes nothing may get its response.
 
-    A final response must not rest on a change that can still fail to commit (rules W19, C5).
+    A final response must not rest on a change that can still fail to commit.
     """
     is_final = isinstance(response, AggregateClosed | AggregateMissing | TrimBeyondEnd | Trimmed)
     if is_final and any(key.packed in group.heads for key in keys_of(change)):

@@ -2,7 +2,7 @@
 
 Payloads are never searched. Erasure has two levels: payloads (1, the default) and readable identities
 (2). Digests and fingerprints are always retained, so duplicates are still detected and no effect is
-executed twice (rule H39).
+executed twice.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Backfills, which pass saved webhook requests through the same code as live ones (rule H28)."""
+"""Backfills, which pass saved webhook requests through the same code as live ones."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """Dry runs of backfills and replays.
 
-A dry run handles each event in a transaction that is rolled back (rule H33).
+A dry run handles each event in a transaction that is rolled back.
 """
 
 from __future__ import annotations

@@ -55,7 +55,7 @@ class Replay:
     """The replay of a source's events that were handled, or ignored because of their type.
 
     Raises:
-        TooOldError: Retention has deleted events in the selection's range (rule H38).
+        TooOldError: Retention has deleted events in the selection's range.
     """
 
     def __init__(

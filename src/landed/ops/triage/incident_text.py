@@ -658,7 +658,7 @@ class SubjectInfo(NamedTuple):
 
     The ``about`` attribute is the item's display name, such as ``order/77``. The ``words``
     attribute holds the values to insert into the incident's message templates. Nothing in it may
-    quote a payload, apart from the text of an exception (rule V15).
+    quote a payload, apart from the text of an exception.
     """
 
     kind: str

@@ -1,4 +1,4 @@
-"""The masking of an effect's arguments in the request that its incident shows (rule V15)."""
+"""The masking of an effect's arguments in the request that its incident shows."""
 
 from __future__ import annotations
 

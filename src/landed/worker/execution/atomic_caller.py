@@ -8,7 +8,7 @@
 4. The transaction commits. ``call_in_session`` (transaction/sessions.py) does that for a function with a
    session, and ``Database`` for any other.
 
-So the function's changes, the tasks that it enqueues and its completion commit atomically (rule H21).
+So the function's changes, the tasks that it enqueues and its completion commit atomically.
 ``AtomicCaller._call_in_transaction`` takes these steps for a ``def``, and ``run_in_session`` for an
 ``async def``. A failure is raised to the runner. A function with ``atomic=False`` has no such transaction,
 and is run by non_atomic_caller.py.

@@ -452,7 +452,7 @@ def _detach(session: Session) -> None:
 
 
 def _add_handler_listeners(sessions: Any) -> Any:
-    """Return a copy of a session factory, with Landed's listeners. The original is unchanged (rule H230)."""
+    """Return a copy of a session factory, with Landed's listeners. The original is unchanged."""
     if isinstance(sessions, type):
         return _create_handler_class(sessions)
     if isinstance(sessions, sessionmaker | async_sessionmaker):

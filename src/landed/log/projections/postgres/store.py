@@ -151,7 +151,7 @@ LEFT JOIN landed.landed_request_responses AS a
     AND a.org = k.org AND a.type = k.type AND a.id = k.id AND a.expires_at > now()
 ORDER BY k.place
 """
-"""Reads cursors and results from one snapshot (rule S26). A result without a view has cursor 0."""
+"""Reads cursors and results from one snapshot. A result without a view has cursor 0."""
 
 _STEP: Final = """
 WITH step AS (

@@ -68,7 +68,7 @@ from landed.log.storage.postgres.sessions import (
 VERSIONS_MAX: Final = 16_384
 """Maximum versions examined per page, so that a selective filter cannot make a request slow.
 
-The page then ends with a cursor, even if it is empty (rule R10).
+The page then ends with a cursor, even if it is empty.
 """
 
 _HEADS: Final = ", ".join(f"h.{name}" for name in HEAD_COLUMNS)
@@ -114,7 +114,7 @@ NEWEST: Final = (
 )
 
 _CONDITIONS: Final = (
-    # Each filter and its condition on a batch's columns (rules R5, R7).
+    # Each filter and its condition on a batch's columns.
     ("include_client", "client = {}::uuid"),
     ("exclude_client", "client <> {}::uuid"),
     ("include_user", "user_id = {}::uuid"),

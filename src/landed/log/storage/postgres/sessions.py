@@ -325,7 +325,7 @@ def sync_identity(
     The current server is compared with the one recorded in the ``landed_log`` row, which is
     created if it is missing. A restore increments the counter, and so does a failover that may have lost
     commits. After any restore or failover, new log positions skip ahead, so that no earlier position is
-    reused. See rule R15 in docs/development/rules.
+    reused.
 
     ``known`` is what this process saw last. A backup may have a lower counter.
 

@@ -3,9 +3,9 @@
 SQLite tracks a file's locks for the whole process, which has two consequences:
 
 - Closing any descriptor of the file drops the locks of all connections. So all engines of a process
-  share one pool for each file (rule C20).
+  share one pool for each file.
 - A forked child believes that it has its parent's locks, even for connections of its own. So a fork
-  waits for transactions to end, and closes the connections (rule C21).
+  waits for transactions to end, and closes the connections.
 """
 
 from __future__ import annotations
@@ -68,7 +68,7 @@ def _open_wal(db: sqlite3.Connection, path: Path) -> None:
         raise StorageError(f"{path} cannot use a write-ahead log. Put it on a local file system.")
     db.execute("PRAGMA user_version").fetchall()  # SQLite opens and recovers it on the first read
     # A killed process may have written a commit without flushing it. Clients must not see that
-    # commit until it is durable (rule C10).
+    # commit until it is durable.
     flush(Path(f"{path}-wal"))
 
 

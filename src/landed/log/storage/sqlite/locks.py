@@ -71,7 +71,7 @@ class FileLock(OwnedByProcess):
 
 @contextmanager
 def lock_for_writing(log: Path, wait_s: float) -> Iterator[None]:
-    """Exclude everything else that creates, writes or checkpoints the log (rule C17).
+    """Exclude everything else that creates, writes or checkpoints the log.
 
     SQLite's own lock is not enough. Before 3.51.3, it can lose a commit that races with another
     connection's checkpoint (https://sqlite.org/wal.html, "The WAL-Reset Bug").
@@ -82,7 +82,7 @@ def lock_for_writing(log: Path, wait_s: float) -> Iterator[None]:
     """
     now_s = time.monotonic()
     # The next writer holds `.next` while it waits. Otherwise, a busy process would nearly always
-    # take the lock again between two polls of the others (rule C22).
+    # take the lock again between two polls of the others.
     place = _lock(log, "next", deadline_s=now_s + wait_s * _NEXT_SHARE)
     try:
         descriptor = _lock(log, "writer", deadline_s=now_s + wait_s)
