@@ -48,16 +48,16 @@ def test_the_circuit_breaker_opens_after_repeated_failures_and_closes_after_a_su
     assert hosts.reserve_up_to(5) == 5
 
 
-@pytest.mark.parametrize(("is_costly", "most"), [(True, 30), (False, 200)])
+@pytest.mark.parametrize(("needs_review", "most"), [(True, 30), (False, 200)])
 def test_the_circuit_breaker_probes_an_api_less_often_if_each_failed_probe_needs_an_operator(
-    is_costly, most
+    needs_review, most
 ):
     clock, probes = ManualClock(1_800_000_000_000), 0
     hosts = create_limiter(clock)
     for _ in range(3600):
         if hosts.reserve_up_to(1):
             probes += 1
-            hosts.record_outcome(Ambiguous(), is_costly=is_costly)
+            hosts.record_outcome(Ambiguous(), needs_review=needs_review)
         assert (hosts.paused_for_s() or 0) <= 600
         clock.advance(1)
     assert most / 3 < probes < most
@@ -144,5 +144,5 @@ def test_a_found_call_from_before_an_outage_does_not_shorten_the_pause(age_ms, i
         now_ms += 600_000
         hosts.record_found(uuid4(), age_ms)
         assert hosts.reserve_up_to(1) == 1
-        hosts.record_outcome(Ambiguous("timeout"), is_costly=True)
+        hosts.record_outcome(Ambiguous("timeout"), needs_review=True)
     assert (hosts.paused_for_s() > 30) == is_long

@@ -169,7 +169,7 @@ def test_a_late_success_after_mark_failed_is_an_incident(app_db):
         effect_actions.resolve_manually,
         action(),
         case(begun.effect),
-        has_acted=False,
+        was_executed=False,
         evidence="statement",
     )
     parked = now(app_db, begun.effect)
@@ -242,19 +242,19 @@ def test_an_operators_resolution_of_an_unknown_effect_needs_evidence_and_is_reco
             effect_actions.resolve_manually,
             action(),
             case(effect),
-            has_acted=True,
+            was_executed=True,
             evidence="x",
             approved_by="ann",
         )
     with pytest.raises(ActionRejectedError, match="needs evidence"):
         app_db.call(
-            effect_actions.resolve_manually, action(), case(effect), has_acted=True, evidence=" "
+            effect_actions.resolve_manually, action(), case(effect), was_executed=True, evidence=" "
         )
     app_db.call(
         effect_actions.resolve_manually,
         action(),
         case(effect),
-        has_acted=True,
+        was_executed=True,
         evidence="statement 12",
     )
     after = now(app_db, effect)

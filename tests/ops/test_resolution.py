@@ -78,7 +78,7 @@ def by_hand(conn: Connection, db: AppDb, make: Make, operation: Any, **more: Any
 
 def did_not_happen(conn: Connection, db: AppDb) -> Any:
     unknown = effect_after(Ambiguous("reset"))
-    output = {"has_acted": False, "evidence": "their list"}
+    output = {"was_executed": False, "evidence": "their list"}
     return by_hand(conn, db, unknown, effect_actions.resolve_manually, **output)
 
 

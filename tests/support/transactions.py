@@ -13,8 +13,8 @@ T = TypeVar("T")
 
 
 def transact(engine: Engine, work: Callable[[Connection], T]) -> T:
-    return Database(engine, is_patient=True).transact_sync(lambda db: work(db.conn))
+    return Database(engine, allows_slow_statements=True).transact_sync(lambda db: work(db.conn))
 
 
 def read(engine: Engine, work: Callable[[Connection], T]) -> T:
-    return Database(engine, is_patient=True).read_sync(lambda db: work(db.conn))
+    return Database(engine, allows_slow_statements=True).read_sync(lambda db: work(db.conn))

@@ -31,7 +31,7 @@ FREQUENT: Final = frozenset(
 """Events emitted for every commit or request. They are logged only with ``--verbose``."""
 
 
-PROVOKED: Final = frozenset({"intake.rejected"})
+RATE_LIMITED: Final = frozenset({"intake.rejected"})
 """Events that clients can trigger at will. Each is limited to one line per second."""
 WAITING_MAX: Final = 10_000
 """Lines buffered for a slow reader. Further lines are dropped and counted."""
@@ -67,7 +67,7 @@ def log_to(
     def on_event(name: str, fields: Mapping[str, object]) -> None:
         if name in FREQUENT and not is_verbose:
             return
-        if name in PROVOKED and not is_verbose:
+        if name in RATE_LIMITED and not is_verbose:
             now_ms = clock.monotonic_ms()
             if now_ms < logged_ms.get(name, -1_000) + 1_000:
                 suppressed[name] += 1

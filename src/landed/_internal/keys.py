@@ -190,7 +190,7 @@ class PayloadKeys:
         return unreadable
 
 
-def text_beginning(name: bytes) -> str:
+def ciphertext_prefix(name: bytes) -> str:
     """Return the prefix of every string that was encrypted with the key whose id is ``name``."""
     # The last base64 character includes bits of the constant Fernet version byte that follows.
     return TEXT_MARK + base64.b64encode(MARK + (name or PLAIN) + b"\x80").decode()[:-1]

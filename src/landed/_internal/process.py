@@ -39,7 +39,7 @@ class OwnedByProcess:
 
     def own(self) -> None:
         """Record that this object's files, sockets and threads belong to the current process."""
-        notice_fork()  # otherwise that would later take this object for an inherited one
+        detect_fork()  # otherwise that would later take this object for an inherited one
         self._process = os.getpid()
         _OWNED.add(self)
 
@@ -91,11 +91,11 @@ _FORKS: Final = _Forks()
 
 
 def on_fork(reset: Callable[[], object]) -> None:
-    """Register a function that a forked child calls once, no later than at its first ``notice_fork``."""
+    """Register a function that a forked child calls once, no later than at its first ``detect_fork``."""
     _FORKS.resets.append(reset)
 
 
-def notice_fork() -> None:
+def detect_fork() -> None:
     """Drop what this process has inherited, if it is a new child. Call it before using such a resource.
 
     Python's own hooks are not enough, because uWSGI forks without calling them.
@@ -158,7 +158,7 @@ if sys.platform != "win32":
         _OWN_HANDLERS.clear()
         _restore_mask()
 
-    os.register_at_fork(after_in_child=notice_fork)
+    os.register_at_fork(after_in_child=detect_fork)
     os.register_at_fork(
         before=_block_signals, after_in_parent=_restore_mask, after_in_child=_reset_signals
     )

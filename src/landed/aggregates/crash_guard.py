@@ -5,7 +5,7 @@ worker's first call is marked. If a later one kills it, that call is the first o
 
 One abandoned mark proves nothing, because anything in the process may have killed it. So a worker that finds
 one at its start runs a *trial*: it applies one command at a time, before it starts any other work. Only
-deaths in trials raise the count further.
+crashes in trials raise the count further.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from landed.worker.dispatch.stalls import excluding_from_round
 from landed.worker.store import projection_cursors
 from landed.worker.store.projection_cursors import CallMark, ProjectionCursor
 
-DEATHS_MAX: Final = 3
+CRASHES_MAX: Final = 3
 CONFIRM_S: Final = 2.0
 """The time that a live process gets between its mark and the lock of its transaction."""
 TRIAL_S: Final = 10.0
@@ -57,7 +57,7 @@ class CrashGuard:
         until_s = time.monotonic() + 2 * timeout_s + CONFIRM_S
         while (mark := await self._find_abandoned(until_s)) is not None:
             self._abandoned = mark
-            if mark.id is not None and mark.deaths >= DEATHS_MAX - 1:
+            if mark.id is not None and mark.deaths >= CRASHES_MAX - 1:
                 break
             self.is_in_trial = True
             self._is_overtaken = False
@@ -101,15 +101,15 @@ class CrashGuard:
         mark = cursor.mark
         if mark is None or self.is_in_trial:
             return None
-        deaths = self._count_deaths(mark)
-        if deaths < DEATHS_MAX:
+        deaths = self._count_crashes(mark)
+        if deaths < CRASHES_MAX:
             return None
         # Not before all trials have ended. Two fatal projections would give each other new trials.
         if deaths > mark.deaths:
             await self._replace_mark(cursor, CallMark(None, mark.about, deaths))
         return mark.about
 
-    def _count_deaths(self, mark: CallMark) -> int:
+    def _count_crashes(self, mark: CallMark) -> int:
         return mark.deaths + (mark.id is not None and mark == self._abandoned)
 
     async def run_marked(
@@ -125,7 +125,7 @@ class CrashGuard:
                 return False
             deaths = 1  # the one that led to this trial
         else:
-            deaths = self._count_deaths(cursor.mark)
+            deaths = self._count_crashes(cursor.mark)
         mark = CallMark(self._database.context.new_id(), about, deaths)
         if cursor.mark not in (None, self._abandoned) or not await self._replace_mark(cursor, mark):
             self._is_overtaken = True

@@ -95,9 +95,9 @@ def _is_visible(module: str) -> bool:
         return module == _identify("__main__") != "script "
     # Several code bases may share a namespace package, which has no file. Each has its own subpackages.
     package = sys.modules.get(module.partition(".")[0])
-    is_ours = getattr(package, "__file__", None) is not None
-    is_ours = is_ours or module.rpartition(".")[0] in sys.modules
-    return module in sys.modules or (is_ours and not is_unimported(module))
+    is_own_package = getattr(package, "__file__", None) is not None
+    is_own_package = is_own_package or module.rpartition(".")[0] in sys.modules
+    return module in sys.modules or (is_own_package and not is_unimported(module))
 
 
 class _Record(Struct):
@@ -368,8 +368,8 @@ class ReleaseCheck:
             return set()
         # It was dropped earlier, has moved, or belongs to other code. Only its events can tell,
         # and they prove nothing if a name that is not new has them too.
-        alike = {new for new in own if old.events <= set(self._declarations[new].list_events())}
-        return alike if alike <= added else set()
+        matching = {new for new in own if old.events <= set(self._declarations[new].list_events())}
+        return matching if matching <= added else set()
 
     def _check_name(self, name: str, old: _Entry, record: _Record) -> str | None:
         kind, _, stored_name = name.partition(" ")
@@ -400,7 +400,7 @@ class ReleaseCheck:
     async def _check_new_application(self, log: Log, record: _Record) -> list[str]:
         others = [
             (other, common)
-            for other, common in (await self._find_namesakes(log)).items()
+            for other, common in (await self._find_name_collisions(log)).items()
             if f"application {other}" not in record.confirmed
         ]
         suspects = [
@@ -420,7 +420,7 @@ class ReleaseCheck:
             return []
         return suspects
 
-    async def _find_namesakes(self, log: Log) -> dict[str, set[str]]:
+    async def _find_name_collisions(self, log: Log) -> dict[str, set[str]]:
         """Return the other applications that have some of this one's aggregate names, with those names."""
         applications = await _Stored(log, _APPLICATIONS, dict[str, set[str]]).read()
         return {
@@ -463,8 +463,8 @@ class ReleaseCheck:
 
         async def confirm_in(log: Log) -> bool:
             stored = _Stored(log, self._key, _Record)
-            namesakes = await self._find_namesakes(log)
-            known = {f"application {other}": _Entry() for other in namesakes}
+            collisions = await self._find_name_collisions(log)
+            known = {f"application {other}": _Entry() for other in collisions}
             old = (known | (await stored.read()).entries).get(name)
             if old is not None:
                 confirmation = {name: old.scope}

@@ -147,7 +147,7 @@ class Folder:
             return FoldedState(
                 aggregate._apply(before.state, decoded, is_stored=is_stored), version
             )
-        except Exception as error:  # even a Rejected, because a fact cannot be rejected
+        except Exception as error:  # even a Rejected, because a stored event cannot be rejected
             failure = (
                 f"evolve failed for version {version} of {aggregate.name}/{envelope.id}, the event "
                 f"{envelope.name!r}: {prepare_error(error).rstrip('.')}."

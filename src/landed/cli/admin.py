@@ -106,7 +106,7 @@ def encrypt(app: AppOption = None, database: DatabaseOption = None) -> CommandRe
 
     with connect(database, app) as (engine, _):
         check_database_exists(engine)
-        return _encrypt(Database(engine, is_patient=True))
+        return _encrypt(Database(engine, allows_slow_statements=True))
 
 
 def _encrypt(database: Database) -> CommandResult:

@@ -25,7 +25,7 @@ class OpenedDatabase(Database):
     """
 
     def __init__(self, engine: Engine, context: AppContext, app: Landed | None) -> None:
-        super().__init__(engine, context, is_patient=True)
+        super().__init__(engine, context, allows_slow_statements=True)
         self.app = app
 
     def act(self, function: Callable[..., T], *arguments: Any, **keywords: Any) -> T:

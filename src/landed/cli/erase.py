@@ -140,7 +140,9 @@ def _erase(
             counts |= _erase_in_database(db, action, what, tenant, lines, remarks, erase_options)
         with ExitStack() as stack:
             # An application that uses only `run` has no tables but those of its keys.
-            database = db or Database(stack.enter_context(connect(None, app))[0], is_patient=True)
+            database = db or Database(
+                stack.enter_context(connect(None, app))[0], allows_slow_statements=True
+            )
             check_database_exists(database.engine)
             if caller is not None:
                 owner = app if db is None else db.context

@@ -541,8 +541,8 @@ def _format_incident(incident: Json) -> list[str]:
     from landed.ops.triage.incidents import resolve_command
 
     since = incident["since"][:16].replace("T", " ")
-    facts = ", ".join(filter(None, (incident["function"], f"since {since}Z", incident["id"])))
-    lines = ["", f"{incident['subject']} {incident['summary']}  ({facts})"]
+    attributes = ", ".join(filter(None, (incident["function"], f"since {since}Z", incident["id"])))
+    lines = ["", f"{incident['subject']} {incident['summary']}  ({attributes})"]
     lines.append(f"  {incident['description']}")
     if incident["error"]:
         where = incident["error"].get("where")

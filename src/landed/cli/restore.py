@@ -125,7 +125,7 @@ def _record(
 
     history = db.transact_sync(work)
     if not is_dry_run:
-        lineage.remember_sighting(db.context, history.sighting)
+        lineage.cache_state(db.context, history.state)
     return history
 
 

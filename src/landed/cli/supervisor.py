@@ -55,12 +55,12 @@ class _Child:
 
     def __init__(self, clock: _Clock) -> None:
         self._clock = clock
-        own, theirs = socket.socketpair()
-        with theirs:
+        own, child_end = socket.socketpair()
+        with child_end:
             self.process = subprocess.Popen(  # noqa: S603  # this process's own command line
                 [sys.executable, *sys.orig_argv[1:]],
-                env={**os.environ, PARENT_VARIABLE: f"{os.getpid()}:{theirs.fileno()}"},
-                pass_fds=[theirs.fileno()],
+                env={**os.environ, PARENT_VARIABLE: f"{os.getpid()}:{child_end.fileno()}"},
+                pass_fds=[child_end.fileno()],
             )
         self.created_s = self._clock.now_s
         self.has_imported = False

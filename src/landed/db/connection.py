@@ -421,7 +421,7 @@ def configure_sqlite(engine: Engine) -> None:
 
 
 @contextmanager
-def sparing_readers(conn: Connection) -> Iterator[None]:
+def limit_commit_wait(conn: Connection) -> Iterator[None]:
     """Make a commit on SQLite without WAL give up soon if a long read blocks it.
 
     While a commit waits, SQLite admits no new reader, so the application's own reads would fail.

@@ -40,7 +40,7 @@ from landed.db.connection import (
     is_postgres,
     is_retryable,
     is_server_full,
-    sparing_readers,
+    limit_commit_wait,
 )
 from landed.db.deadlines import Deadline, server_of
 from landed.db.direct import query_text
@@ -116,7 +116,7 @@ class Database:
         engine: One of Landed's own engines.
         context: The application, or a function that starts it and returns it. Omit it for work that
             precedes reading the digest key.
-        is_patient: Whether a statement may take any time, as in a migration or an operator's command.
+        allows_slow_statements: Whether a statement may take any time, as in a migration or an operator's command.
     """
 
     def __init__(
@@ -124,13 +124,13 @@ class Database:
         engine: Engine,
         context: AppContext | Callable[[], AppContext] = _UNKNOWN_APPLICATION,
         *,
-        is_patient: bool = False,
+        allows_slow_statements: bool = False,
     ) -> None:
         self.engine = engine
         self._context = context
         self.is_postgres = is_postgres(engine.dialect)
         self.server = server_of(engine)
-        self._statement_s = math.inf if is_patient else self.server.timeout_s
+        self._statement_s = math.inf if allows_slow_statements else self.server.timeout_s
         self._lock: asyncio.Lock | None = None
         self._allowance = allowance_of(engine)
         self._task_allowance = self._allowance
@@ -197,18 +197,18 @@ class Database:
         """
         if self._allowance is None:
             return nullcontext()
-        is_patient = self._priority is Priority.URGENT or self._statement_s == math.inf
-        timeout_s = self.server.idle_s if is_patient else self.server.timeout_s / 2
+        may_wait_long = self._priority is Priority.URGENT or self._statement_s == math.inf
+        timeout_s = self.server.idle_s if may_wait_long else self.server.timeout_s / 2
         waited_s = 0 if since_s is None else time.monotonic() - since_s
         return self._allowance.hold(self._priority, timeout_s - waited_s)
 
-    def with_patience(self) -> Database:
+    def without_statement_timeout(self) -> Database:
         """Return a copy whose statements may take any time."""
-        patient = Database(self.engine, self._context, is_patient=True)
-        patient._allowance = self._allowance
-        patient._priority = self._priority
-        patient._is_worker = self._is_worker
-        return patient
+        database = Database(self.engine, self._context, allows_slow_statements=True)
+        database._allowance = self._allowance
+        database._priority = self._priority
+        database._is_worker = self._is_worker
+        return database
 
     @property
     def write_lock(self) -> AbstractAsyncContextManager[object]:
@@ -331,12 +331,13 @@ class Database:
         # Only a transaction can set timeouts. Without them, each call that gives up during a long lock
         # wait would leave a waiting session on the server.
         server = self.server
-        is_calm = time.monotonic() - max(server.failed_at_s, server.blocked_at_s) > server.idle_s
+        healthy_for_s = time.monotonic() - max(server.failed_at_s, server.blocked_at_s)
+        is_healthy = healthy_for_s > server.idle_s
         # A read that may be slow always needs those timeouts, and `jit=off`. At SERIALIZABLE, it would
         # conflict with the application's transactions.
         is_slow_read = is_reading and self._priority is Priority.BACKGROUND
-        is_autocommit = (is_reading or not needs_transaction) and is_calm and not is_slow_read
-        spares_readers = self._is_worker and not self.is_postgres and not is_configured
+        is_autocommit = (is_reading or not needs_transaction) and is_healthy and not is_slow_read
+        limits_commit_wait = self._is_worker and not self.is_postgres and not is_configured
         started_s = time.monotonic()
         for attempt in range(1, TRIES_MAX + 1):
             is_committing = False
@@ -364,7 +365,7 @@ class Database:
                         is_committing = not is_reading
                         deadline.restart()
                         if transaction.is_active:  # unless a handler's session has committed it
-                            with sparing_readers(conn) if spares_readers else nullcontext():
+                            with limit_commit_wait(conn) if limits_commit_wait else nullcontext():
                                 transaction.commit()
                         return result
             except RetryTransactionError:
@@ -373,7 +374,7 @@ class Database:
             except (DBAPIError, ConnectionError) as e:  # asyncpg does not wrap a socket's errors
                 failure = failure_of(e, is_committing=is_committing, deadline=deadline)
                 if is_retryable(e) and failure.is_outcome_known:
-                    if spares_readers and is_committing:
+                    if limits_commit_wait and is_committing:
                         _sleep(_READERS_TURN_S)
                     if attempt < TRIES_MAX and self._may_wait_longer(started_s):
                         continue
@@ -393,9 +394,9 @@ class Database:
         return time.monotonic() - started_s < self.server.busy_timeout_s - 1
 
     def _connect(self, engine: Engine, deadline: Deadline) -> Connection:
-        """Take a connection from the pool. Urgent work also outlasts a server that has none to spare."""
-        patience_s = self.server.idle_s if self._priority is Priority.URGENT else 0
-        until_s = time.monotonic() + patience_s
+        """Take a connection from the pool. Urgent work retries while the server is at its limit."""
+        retry_for_s = self.server.idle_s if self._priority is Priority.URGENT else 0
+        until_s = time.monotonic() + retry_for_s
         while True:
             try:
                 return _check_out(engine)

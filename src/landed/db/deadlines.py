@@ -28,7 +28,7 @@ from sqlalchemy.util import await_only, greenlet_spawn
 
 from landed._internal.config import read_setting
 from landed._internal.errors import ConfigurationError
-from landed._internal.process import OwnedByProcess, is_loading_in_uwsgi, notice_fork, on_fork
+from landed._internal.process import OwnedByProcess, detect_fork, is_loading_in_uwsgi, on_fork
 
 SETTING: Final = "LANDED_DATABASE_TIMEOUT"
 TIMEOUT_S: Final = 20.0
@@ -359,7 +359,7 @@ class _Watchdog:
         self._started = threading.Lock()
 
     def add(self, deadline: Deadline) -> None:
-        notice_fork()
+        detect_fork()
         self.deadlines.add(deadline)
         if not self._has_deadlines.is_set() and not is_loading_in_uwsgi():
             self._has_deadlines.set()

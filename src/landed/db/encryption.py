@@ -31,9 +31,9 @@ from landed._internal.keys import (
     MARK,
     NAME_BYTES,
     TEXT_MARK,
+    ciphertext_prefix,
     get_encryption_keys,
     key_named,
-    text_beginning,
 )
 from landed.db.connection import AppConnection
 from landed.db.database import Database
@@ -135,8 +135,10 @@ def _key_prefixes(column: Column[Any]) -> tuple[ColumnElement[Any], Any]:
     """
     newest = get_encryption_keys().newest or b""
     if isinstance(column.type, PayloadText):
-        prefix = func.substr(type_coerce(column, Text), 1, len(text_beginning(newest)), type_=Text)
-        return prefix, literal(text_beginning(newest), Text)
+        prefix = func.substr(
+            type_coerce(column, Text), 1, len(ciphertext_prefix(newest)), type_=Text
+        )
+        return prefix, literal(ciphertext_prefix(newest), Text)
     prefix = func.substr(
         type_coerce(column, LargeBinary), 1, len(MARK) + NAME_BYTES, type_=LargeBinary
     )

@@ -45,7 +45,7 @@ from sqlalchemy.util import await_only, greenlet_spawn
 from landed._internal import blocking
 from landed._internal.config import INVALID_URL, redacted
 from landed._internal.errors import ConfigurationError, StorageError, install_hint
-from landed._internal.process import is_loading_in_uwsgi, notice_fork, running_loop
+from landed._internal.process import detect_fork, is_loading_in_uwsgi, running_loop
 from landed._internal.task_errors import NotInTransactionError
 from landed.db.checks import prepare_checks
 from landed.db.connection import (
@@ -268,9 +268,9 @@ def derive_engine(
         raise ConfigurationError(
             f"Landed supports PostgreSQL and SQLite, not {source.dialect.name}."
         )
-    design = _design_pool(source, is_dedicated=is_dedicated)
+    spec = _build_pool_spec(source, is_dedicated=is_dedicated)
     derive = _derive_from_async if source.dialect.is_async else _derive_from_sync
-    derived = derive(source, design)
+    derived = derive(source, spec)
     return allow_for_requests(derived, pool_limit(source) if is_dedicated else pool_size)
 
 
@@ -296,10 +296,10 @@ def close_engine(engine: Engine) -> None:
 
     ``Engine.dispose`` alone would leave the connections that other threads are using open.
     """
-    notice_fork()
+    detect_fork()
     if not isinstance(engine, _LoopEngine):
         return _close_pool(engine)
-    for loop_engine in filter(None, (engine, engine.twin)):
+    for loop_engine in filter(None, (engine, engine.app_loop_engine)):
         with suppress(StorageError):
             loop_engine.close()
     return None
@@ -355,7 +355,7 @@ def is_pool_half_used(engine: Engine) -> bool:
     return isinstance(pool, QueuePool) and limit is not None and pool.checkedout() >= limit // 2
 
 
-class _PoolDesign(NamedTuple):
+class _PoolSpec(NamedTuple):
     """The class of one of Landed's pools, and its arguments."""
 
     kind: type[Pool]
@@ -369,12 +369,12 @@ class _PoolDesign(NamedTuple):
         return kind(connect, dialect=dialect, **self.options, **extra_options)
 
 
-def _design_pool(source: Engine, *, is_dedicated: bool) -> _PoolDesign:
+def _build_pool_spec(source: Engine, *, is_dedicated: bool) -> _PoolSpec:
     pool = source.pool
     is_async = source.dialect.is_async
     options: dict[str, Any] = {"recycle": pool._recycle, "pre_ping": pool._pre_ping}
     if is_dedicated and not isinstance(pool, QueuePool):
-        return _PoolDesign(type(pool), options)
+        return _PoolSpec(type(pool), options)
     # The last connection to be returned is used next, so the others become idle. SQLite also drops a
     # connection's page cache whenever another connection commits.
     options |= {"timeout": server_of(source).timeout_s, "use_lifo": True}
@@ -388,10 +388,10 @@ def _design_pool(source: Engine, *, is_dedicated: bool) -> _PoolDesign:
         kind = AsyncClosingPool if is_async else ClosingPool
         size = NO_LIMIT
         overflow = 0
-    return _PoolDesign(kind, {**options, "pool_size": size, "max_overflow": overflow})
+    return _PoolSpec(kind, {**options, "pool_size": size, "max_overflow": overflow})
 
 
-def _derive_from_sync(source: Engine, design: _PoolDesign) -> Engine:
+def _derive_from_sync(source: Engine, spec: _PoolSpec) -> Engine:
     """Create an engine with a separate pool, based on the application's synchronous engine.
 
     Event handlers use the new engine's connections, so the SQLAlchemy listeners of ``source`` are
@@ -405,7 +405,7 @@ def _derive_from_sync(source: Engine, design: _PoolDesign) -> Engine:
             return source.dialect.connect(*args, **_for_sqlite3(kwargs))
         return _connect(source, record)
 
-    pool = design.create(connect, source.dialect, _dispatch=source.pool.dispatch)
+    pool = spec.create(connect, source.dialect, _dispatch=source.pool.dispatch)
     execution_options = dict(source.get_execution_options())
     if execution_options.get("isolation_level") == "AUTOCOMMIT":
         del execution_options["isolation_level"]
@@ -418,7 +418,7 @@ def _derive_from_sync(source: Engine, design: _PoolDesign) -> Engine:
     return adopt_engine(derived)
 
 
-def _derive_from_async(source: Engine, design: _PoolDesign) -> Engine:
+def _derive_from_async(source: Engine, spec: _PoolSpec) -> Engine:
     """Create an engine with a separate pool, based on an ``AsyncEngine``'s settings.
 
     Only Landed's own queries use the new engine. Event handlers use the application's sessions.
@@ -435,13 +435,13 @@ def _derive_from_async(source: Engine, design: _PoolDesign) -> Engine:
         kwargs.pop("iter_chunk_size", None)
         connect: Any = partial(sqlite3.connect, *args, **_for_sqlite3(kwargs))
         dialect = create_engine("sqlite://").dialect
-        pool = design.create(lambda: connect(), dialect)  # noqa: PLW0108  # or it gets a record
+        pool = spec.create(lambda: connect(), dialect)  # noqa: PLW0108  # or it gets a record
         for listener in listeners:
             event.listen(pool, "connect", listener)
         return adopt_engine(_create_engine_on(Engine, pool, source, _schemas_of(source)))
-    engine = _create_loop_engine(source, design)
-    engine.create_twin = partial(_create_loop_engine, source, design)
-    engine.needs_twin = bool(
+    engine = _create_loop_engine(source, spec)
+    engine.create_app_loop_engine = partial(_create_loop_engine, source, spec)
+    engine.needs_app_loop_engine = bool(
         arguments is None or listeners or callable(arguments[1].get("password"))
     )
     return engine
@@ -458,7 +458,7 @@ def _can_use_sqlite3(listeners: list[Any]) -> bool:
     return True
 
 
-def _create_loop_engine(source: Engine, design: _PoolDesign) -> _LoopEngine:
+def _create_loop_engine(source: Engine, spec: _PoolSpec) -> _LoopEngine:
     def connect(record: Any) -> Any:
         adapted = _connect(source, record)
         record.dbapi_connection = adapted  # listeners may read it there
@@ -475,7 +475,7 @@ def _create_loop_engine(source: Engine, design: _PoolDesign) -> _LoopEngine:
             raise
         return adapted
 
-    pool = design.create(connect, source.dialect)
+    pool = spec.create(connect, source.dialect)
     engine = _create_engine_on(_LoopEngine, pool, source, _schemas_of(source))
     engine.source = source
     if isinstance(pool, ClosingPool):
@@ -545,33 +545,33 @@ class _LoopEngine(Engine):
 
     That is normally a private loop, so that a busy application cannot delay a transaction, which holds
     locks and one of few connections. Custom connect code, such as a cloud connector, may depend on the
-    application's loop. A twin of the engine then serves while that loop runs.
+    application's loop. A second engine is then used while that loop runs.
     """
 
     source: Engine
     loop: Loop | None = None
-    twin: _LoopEngine | None = None
-    create_twin: Callable[[], _LoopEngine]
-    needs_twin = False
+    app_loop_engine: _LoopEngine | None = None
+    create_app_loop_engine: Callable[[], _LoopEngine]
+    needs_app_loop_engine = False
 
     def choose(self, *, is_blocking: bool) -> _LoopEngine:
-        """Return this engine or its twin."""
+        """Return this engine, or the one for the application's loop."""
         loop = _APPLICATION_LOOPS.get(self.source)
-        if not self.needs_twin or loop is None or not loop.is_running():
+        if not self.needs_app_loop_engine or loop is None or not loop.is_running():
             return self
         if is_blocking and loop is running_loop():
             return self
-        return self.twin_on(loop)
+        return self.engine_for_loop(loop)
 
-    def twin_on(self, loop: Loop) -> _LoopEngine:
-        """Return the twin whose connections belong to ``loop``."""
+    def engine_for_loop(self, loop: Loop) -> _LoopEngine:
+        """Return the second engine, whose connections belong to ``loop``."""
         with _STARTING:
-            if self.twin is None or self.twin.loop is not loop:
-                if self.twin is not None:
-                    self.twin.close(wait=False)
-                self.twin = self.create_twin()
-                self.twin.loop = loop
-            return self.twin
+            if self.app_loop_engine is None or self.app_loop_engine.loop is not loop:
+                if self.app_loop_engine is not None:
+                    self.app_loop_engine.close(wait=False)
+                self.app_loop_engine = self.create_app_loop_engine()
+                self.app_loop_engine.loop = loop
+            return self.app_loop_engine
 
     def submit(self, function: Callable[[Engine], R]) -> Future[R]:
         """Start a function on the engine's loop. Once it runs, it cannot be cancelled."""
@@ -656,7 +656,7 @@ def _start_threads(_pid: int, _group: Hashable) -> ThreadPoolExecutor:
 
 def run_sync(engine: Engine, function: Callable[[Engine], R]) -> R:
     """Call ``function`` with an engine that it can use, and block until it has returned."""
-    notice_fork()
+    detect_fork()
     if not isinstance(engine, _LoopEngine):
         return function(engine)
     engine = engine.choose(is_blocking=True)
@@ -668,11 +668,11 @@ async def run_async(engine: Engine, function: Callable[[Engine], R], group: Hash
 
     Each ``group`` has its own threads, so that calls that wait for a connection delay no other group.
     """
-    notice_fork()
+    detect_fork()
     if not isinstance(engine, _LoopEngine):
         threads = _start_threads(os.getpid(), group)
         context = contextvars.copy_context()
-        if is_loading_in_uwsgi():  # at its exit, a child would wait forever for a lasting thread
+        if is_loading_in_uwsgi():  # at its exit, a child would wait forever for a long-lived thread
             with ThreadPoolExecutor(1) as thread:
                 return thread.submit(context.run, function, engine).result()
         if blocking.is_blocking():
@@ -681,7 +681,7 @@ async def run_async(engine: Engine, function: Callable[[Engine], R], group: Hash
         return await loop.run_in_executor(threads, context.run, function, engine)
     if blocking.is_blocking():
         return run_sync(engine, function)
-    if engine.needs_twin:
+    if engine.needs_app_loop_engine:
         use_running_loop(engine.source)
     return await asyncio.wrap_future(engine.choose(is_blocking=False).submit(function))
 

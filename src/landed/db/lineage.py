@@ -152,7 +152,7 @@ def _read_optional(conn: Connection, expression: str) -> Any:
 # --- What this process has seen
 
 
-class Sighting(Struct, frozen=True, kw_only=True):
+class LineageState(Struct, frozen=True, kw_only=True):
     """The committed state of the lineage row when a process last checked it."""
 
     installation: str = ""
@@ -165,7 +165,7 @@ class Sighting(Struct, frozen=True, kw_only=True):
     is_paused: bool = False
     """Whether a detected restore waits for an operator, or a switchover is announced."""
     sidecar: str | None = None
-    """The path of the file in which SQLite's last sighting is stored."""
+    """The path of the file in which this state is stored on SQLite."""
 
     @property
     def awaits_switchover(self) -> bool:
@@ -173,39 +173,39 @@ class Sighting(Struct, frozen=True, kw_only=True):
         return self.is_paused and not has_pending(self.restores)
 
 
-_NOTHING_SEEN: Final = Sighting()
+_NOTHING_SEEN: Final = LineageState()
 
 
-def last_sighting(context: AppContext) -> Sighting:
-    """Return this process's last sighting, or the defaults if it has not checked the database."""
-    sighting: Sighting = context.cache.get("lineage", _NOTHING_SEEN)
-    return sighting
+def get_cached_state(context: AppContext) -> LineageState:
+    """Return the state that this process last read, or the defaults if it has not checked the database."""
+    state: LineageState = context.cache.get("lineage", _NOTHING_SEEN)
+    return state
 
 
-def _current_sighting(db: AppConnection) -> Sighting:
-    """Return this process's last sighting. Without one, as in a test, accept the stored history."""
+def _get_or_load_state(db: AppConnection) -> LineageState:
+    """Return the cached state. Without one, as in a test, accept the stored history."""
     if "lineage" not in db.context.cache:
-        remember_sighting(db.context, Sighting(restores=_read_stored(db.conn)))
-    return last_sighting(db.context)
+        cache_state(db.context, LineageState(restores=_read_stored(db.conn)))
+    return get_cached_state(db.context)
 
 
-def remember_sighting(context: AppContext, sighting: Sighting) -> None:
-    """Store a sighting in this process and, on SQLite, next to the database."""
-    context.cache["lineage"] = sighting
-    if sighting.sidecar is None:
+def cache_state(context: AppContext, state: LineageState) -> None:
+    """Store the state in this process and, on SQLite, next to the database."""
+    context.cache["lineage"] = state
+    if state.sidecar is None:
         return
-    stored = Sighting(installation=sighting.installation, at=sighting.at, marks=sighting.marks)
-    temporary_file = Path(f"{sighting.sidecar}.{secrets.token_hex(4)}")
+    stored = LineageState(installation=state.installation, at=state.at, marks=state.marks)
+    temporary_file = Path(f"{state.sidecar}.{secrets.token_hex(4)}")
     try:
         temporary_file.write_bytes(msgspec.json.encode(stored))
-        temporary_file.replace(sighting.sidecar)
+        temporary_file.replace(state.sidecar)
     except OSError:  # an older value only makes detection less sensitive
         with suppress(OSError):
             temporary_file.unlink()
 
 
 def sidecar_of(conn: Connection) -> str | None:
-    """Return the path for a SQLite database's sightings, or ``None`` if it cannot have one."""
+    """Return the path of a SQLite database's sidecar file, or ``None`` if it cannot have one."""
     if is_postgres(conn.dialect):
         return None
     path = conn.exec_driver_sql(
@@ -220,10 +220,10 @@ def sidecar_of(conn: Connection) -> str | None:
     return None
 
 
-def read_sidecar(path: str) -> Sighting | None:
-    """Return the sighting in a sidecar file, or ``None`` if there is no such file."""
+def read_sidecar(path: str) -> LineageState | None:
+    """Return the state in a sidecar file, or ``None`` if there is no such file."""
     try:
-        return msgspec.json.decode(Path(path).read_bytes(), type=Sighting)
+        return msgspec.json.decode(Path(path).read_bytes(), type=LineageState)
     except FileNotFoundError:
         return None
     except (OSError, msgspec.DecodeError):  # another user's file, or a power failure
@@ -240,12 +240,12 @@ SEEN_TYPES: Final[Mapping[str, TypeEngine[Any]]] = {
 """The parameters that ``has_changed`` needs."""
 
 
-def seen_values(sighting: Sighting) -> dict[str, Any]:
+def seen_values(state: LineageState) -> dict[str, Any]:
     """Return the values of the ``SEEN_TYPES`` parameters."""
     return {
-        "seen_marks": sighting.marks,
-        "seen_server": sighting.server,
-        "seen_restores": sighting.restores,
+        "seen_marks": state.marks,
+        "seen_server": state.server,
+        "seen_restores": state.restores,
     }
 
 
@@ -270,6 +270,6 @@ def has_changed(
 
 def is_sending_blocked(db: AppConnection) -> bool:
     """Return whether this process must not send effects, because of a restore or a switchover."""
-    seen_parameters = seen_values(_current_sighting(db))
+    seen_parameters = seen_values(_get_or_load_state(db))
     blocked = has_changed(seen_parameters, on_postgres=is_postgres(db.conn.dialect))
     return bool(db.conn.scalar(select(blocked)))

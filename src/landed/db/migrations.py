@@ -116,7 +116,7 @@ def migrate(engine: Engine) -> int:
 
 def run_at_startup(engine: Engine, work: Callable[[Connection], T]) -> T:
     """Run a transaction that migrates, or that may have to wait while another process does."""
-    database = Database(engine, is_patient=True)
+    database = Database(engine, allows_slow_statements=True)
     return database.transact_sync(
         lambda db: work(db.conn), lock_wait_s=math.inf, is_read_committed=True
     )

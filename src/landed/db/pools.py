@@ -293,9 +293,11 @@ class ClosingPool(QueuePool):
                 return
             self._has_thread = True
         with suppress(RuntimeError):  # the interpreter is shutting down
-            threading.Thread(target=self._keep_closing, name="landed pool", daemon=True).start()
+            threading.Thread(
+                target=self._close_periodically, name="landed pool", daemon=True
+            ).start()
 
-    def _keep_closing(self) -> None:
+    def _close_periodically(self) -> None:
         while True:
             if self._disposed.is_set():  # a connection was being returned just then
                 time.sleep(_CHECK_S)

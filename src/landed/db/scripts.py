@@ -47,7 +47,7 @@ DO $$ BEGIN
     RAISE 'The index {{index}} was not built. Run this migration again.';
   END IF;
 END $$"""
-_REFUSE_IF: Final = """DO $$ BEGIN
+_FAIL_IF: Final = """DO $$ BEGIN
   IF {condition} THEN
     RAISE 'Landed''s tables are too large to upgrade inside this transaction, which would block the application. '
       'Run `landed migrate --database URL` first, or pass may_commit=True in Alembic.';
@@ -74,7 +74,7 @@ def read_changes(dialect: str, group: str, version: int) -> list[str]:
     phases = read_phases(dialect, group, version, is_concurrent=False)
     statements = [statement for phase in phases for statement in phase.statements]
     if condition := is_large_sql(dialect, group, version):
-        statements.insert(0, _REFUSE_IF.format(condition=condition))
+        statements.insert(0, _FAIL_IF.format(condition=condition))
     return statements
 
 

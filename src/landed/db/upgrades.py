@@ -36,7 +36,7 @@ _PAUSE: Final = "SELECT pg_catalog.pg_sleep(0.1)"
 _TIMEOUT_S: Final = """SELECT extract(epoch FROM
   coalesce(nullif(pg_catalog.current_setting('landed.migration_timeout', true), ''), '60 s')::interval)"""
 # The build of a killed process continues on the server, in several transactions.
-_OBSTACLES: Final = """
+_BLOCKERS: Final = """
 SELECT a.pid, l.virtualtransaction FROM pg_catalog.pg_stat_activity a JOIN pg_catalog.pg_locks l USING (pid)
 WHERE a.datname = pg_catalog.current_database() AND a.backend_xmin IS NOT NULL AND l.locktype = 'virtualxid'
   AND a.pid NOT IN (SELECT pid FROM pg_catalog.pg_stat_progress_vacuum)
@@ -149,11 +149,11 @@ def _take_turn(conn: Connection, timeout_s: float) -> None:
 def _wait_for_older_transactions(conn: Connection, timeout_s: float) -> None:
     """Wait for what a build would wait for, and name it if that takes too long."""
     until_s = time.monotonic() + timeout_s
-    obstacles = set(conn.execute(text(_OBSTACLES)))
+    blockers = set(conn.execute(text(_BLOCKERS)))
     conn.rollback()
-    while obstacles := obstacles & set(conn.execute(text(_OBSTACLES))):
+    while blockers := blockers & set(conn.execute(text(_BLOCKERS))):
         if time.monotonic() >= until_s:
-            pids = ", ".join(sorted({str(row.pid) for row in obstacles}))
+            pids = ", ".join(sorted({str(row.pid) for row in blockers}))
             raise StorageError(
                 f"The migration cannot build an index beside a long transaction, "
                 f"such as a backup. Blocking process ids: {pids}. The previous release keeps working. "

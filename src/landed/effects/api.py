@@ -61,7 +61,7 @@ class Api:
             Without it they become incidents.
         checks_key_first: Declare that the API looks at the idempotency key before anything that can
             change between attempts, such as stock or a balance, and repeats its first response. While
-            the key is remembered, an expected refusal of a retry is then final, although an earlier
+            the key is remembered, an expected rejection of a retry is then final, although an earlier
             outcome was unknown. A 401, 403, 404, 407, 409, 425 or 429 counts only if the function
             recognizes its body, with ``Rejected`` or a function in ``fail_on``. Every other status needs
             that too if Landed could not record the earlier request, as after a crash. The declaration does
@@ -150,7 +150,7 @@ class Api:
             )
         # Not in the stored contract: only what the API does at the time of the retry matters.
         self.checks_key_first = checks_key_first
-        """Whether an expected refusal also covers the earlier requests with its key.
+        """Whether an expected rejection also covers the earlier requests with its key.
 
         :meta private:
         """
@@ -300,14 +300,14 @@ class Api:
             self.serves(url) and url.scheme in ("https", parse_url(self.url).scheme)
         )
 
-    def follows_key_check(self, refusal: BaseException, key: str) -> bool:
-        """Return whether the API is known to give a refusal only after it has looked at ``key``.
+    def follows_key_check(self, rejection: BaseException, key: str) -> bool:
+        """Return whether the API is known to give a rejection only after it has looked at ``key``.
 
-        ``refusal`` is the exception of a client that is not recorded.
+        ``rejection`` is the exception of a client that is not recorded.
 
         :meta private:
         """
-        del refusal, key
+        del rejection, key
         return False
 
     def check_function(self, name: str, function: Callable[..., Any], *, is_async: bool) -> None:
@@ -347,8 +347,8 @@ class Smtp(Api):
     """A mail server, reached with ``smtplib`` or Django's ``send_mail``.
 
     The function sends one message, as its last call, and its effect sets ``on_unknown``. The errors of
-    ``smtplib`` that prove that the message was not accepted are retried if they are temporary. A refusal of the
-    recipient's address reaches ``done``. Any other permanent refusal, such as an exceeded quota, is held for
+    ``smtplib`` that prove that the message was not accepted are retried if they are temporary. A rejection of the
+    recipient's address reaches ``done``. Any other permanent rejection, such as an exceeded quota, is held for
     an operator, unless it matches ``fail_on``.
 
     Args:

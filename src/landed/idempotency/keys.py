@@ -130,7 +130,7 @@ def format_caller(caller: object, *, is_label: bool = False) -> str:
 
 
 class RequestIdentity(NamedTuple):
-    """What the headers of a request say. The body has not been read yet."""
+    """The values from a request's headers. The body has not been read yet."""
 
     caller: str
     label: str
@@ -189,7 +189,7 @@ def request_of(key: Key) -> KeyedRequest | None:
     return key._request
 
 
-# --- Telling a retry from another call
+# --- Distinguishing a retry from another call
 
 
 def check_key(key: object) -> Key:

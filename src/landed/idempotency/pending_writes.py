@@ -18,7 +18,7 @@ from weakref import WeakSet
 
 from sqlalchemy import Connection
 
-from landed._internal.process import notice_fork, on_fork
+from landed._internal.process import detect_fork, on_fork
 from landed.db.connection import is_outage, is_retryable
 from landed.idempotency.records import KeyClaim
 
@@ -82,7 +82,7 @@ class PendingWrites:
 
     def add(self, write: FinalWrite, error: Exception, *, for_s: float) -> None:
         """Retry a write that has failed with ``error`` for ``for_s`` seconds, or log that it is lost."""
-        notice_fork()
+        detect_fork()
         if not (_is_temporary(error) and self._enqueue(_Pending(write, time.monotonic() + for_s))):
             write.log_failure(error)
 
@@ -109,7 +109,7 @@ class PendingWrites:
 
     def close(self) -> None:
         """Wait ``CLOSE_S`` at most for the remaining writes, and then give them up."""
-        notice_fork()
+        detect_fork()
         with self._lock:
             thread = self._thread
             self._closing_s = min(self._closing_s, time.monotonic() + CLOSE_S - 2 * _PAUSE_S)

@@ -35,7 +35,7 @@ from landed.worker.runtime import Runtime, Secrets
 from landed.worker.store import incidents, subscriptions
 
 FAILED: Final = "catch_up_failed"
-SETTLE_S: Final = 300
+DELIVERY_GRACE_S: Final = 300
 """Events newer than this are left to their webhooks. It also covers clock skew and the list's lag."""
 _CONFIRMED_PREFIX: Final = "event_list_confirmed/"
 _WEBHOOKS_CHECKED: Final = 20
@@ -247,7 +247,7 @@ class CatchUpLoop:
         if state is None:
             return None
         self._state = state
-        self._until_s = max(state.done_s, now_s - SETTLE_S)
+        self._until_s = max(state.done_s, now_s - DELIVERY_GRACE_S)
         if state.done_s < now_s - schedule.events.history_s:
             _LOG.error("%s last ran before the oldest listed event. Some may be lost.", self.name)
         schedule.events.load(ENVIRON)
@@ -280,7 +280,10 @@ class CatchUpLoop:
     def _store(self, page: list[NewReceipt] | None, db: AppConnection) -> _CatchUpState | None:
         """Store a page, or finish if there is none. Return ``None`` if this worker must stop."""
         # With a margin, because the list need not be sorted strictly by time.
-        times = [(arrival.event.occurred_us or 0) // 1_000_000 - SETTLE_S for arrival in page or ()]
+        times = [
+            (arrival.event.occurred_us or 0) // 1_000_000 - DELIVERY_GRACE_S
+            for arrival in page or ()
+        ]
         done_s = self._until_s if page is None else max([self._state.done_s, *times])
         due_s = db.context.wall_us() // 1_000_000 + self._schedule.every_s
         failing_s = 0 if page is None else self._state.failing_s

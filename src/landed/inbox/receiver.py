@@ -59,7 +59,7 @@ from landed.inbox.receipts import (
 )
 from landed.inbox.registry import sources_of
 from landed.worker.definitions.registry import Registry
-from landed.worker.dispatch.loops import Notify, notify_nobody
+from landed.worker.dispatch.loops import Notify, notify_noop
 from landed.worker.dispatch.stalls import RECEIPTS, Progress
 
 __all__ = ["Acknowledged", "DeliveryResponse", "Receiver", "ReceiverLimits", "disposition_name"]
@@ -132,7 +132,7 @@ class Receiver:
         on_event: EventCallback = ignore_event,
         limits: ReceiverLimits | None = None,
         is_grouping: bool = True,
-        notify: Notify = notify_nobody,
+        notify: Notify = notify_noop,
         progress: Progress | None = None,
     ) -> None:
         self.limits = limits or ReceiverLimits()
@@ -459,7 +459,7 @@ class ReceiptGroups:
         on_event: EventCallback,
         limits: GroupLimits,
         is_grouping: bool = True,
-        notify: Notify = notify_nobody,
+        notify: Notify = notify_noop,
         progress: Progress,
     ) -> None:
         self._database = database

@@ -60,7 +60,7 @@ from landed.db.tables import (
 from landed.effects.rules.states import TERMINAL, EffectReason, EffectState
 from landed.effects.store.next_step import UNRESOLVED, actions_of, is_stopped
 from landed.effects.store.records import EFFECT, EffectView, views
-from landed.effects.store.restores import suspicion_of
+from landed.effects.store.restores import find_suspect_period
 from landed.ops.timeline import find_related
 from landed.worker.store import claims, subscriptions
 from landed.worker.store.incidents import IS_OPEN
@@ -590,7 +590,9 @@ class Activity:
         verbs = {"retry": "retry", "discard": "cancel"}
         if row.state is EffectState.REJECTED:
             verbs = {"retry": "retry"} if has_incident else {}
-        is_suspect = row.state not in TERMINAL and suspicion_of(row, self._restores) is not None
+        is_suspect = (
+            row.state not in TERMINAL and find_suspect_period(row, self._restores) is not None
+        )
         if is_suspect:
             del verbs["discard"]
         return Item(

@@ -454,16 +454,16 @@ def report_unclaimed(db: AppConnection, backlog: Backlog, known_names: set[str])
         return PageResult(0, rest, is_complete=True)
     overdue = _lock_idle(db, unreported, _is_overdue(db))
     others = unreported.difference(overdue)
-    stepped_aside = 0
+    released_count = 0
     if others and incidents.is_unregistered(db.conn, backlog.name):
         # Otherwise each later webhook would hold up its object for the whole grace period.
-        stepped_aside = tasks.step_all_aside(db.conn, others)
+        released_count = tasks.release_order_keys(db.conn, others)
     if overdue:
         error = _describe_missing(db.conn, backlog.name, known_names)
         report_unregistered(db, overdue, backlog.name, error)
     recheck_us = db.now_us() + RECHECK_S * 1_000_000
     is_complete = all(page[id] > recheck_us for id in others)
-    return PageResult(stepped_aside + len(overdue), rest, is_complete)
+    return PageResult(released_count + len(overdue), rest, is_complete)
 
 
 def _describe_missing(conn: Connection, stored_name: str, known_names: set[str]) -> str:

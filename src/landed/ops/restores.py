@@ -13,7 +13,7 @@ from sqlalchemy import select
 from landed._internal.task_errors import ActionRejectedError
 from landed.db import lineage, switchovers
 from landed.db.connection import AppConnection
-from landed.db.lineage import Restore, Sighting
+from landed.db.lineage import LineageState, Restore
 from landed.db.tables import effects
 from landed.effects.registry import effects_of
 from landed.effects.rules.contracts import Contract
@@ -21,7 +21,7 @@ from landed.effects.rules.states import EffectState
 from landed.effects.rules.transitions import may_resend
 from landed.effects.store import records
 from landed.effects.store.records import EffectView
-from landed.effects.store.restores import needs_operator, recheck, suspicion_of
+from landed.effects.store.restores import find_suspect_period, needs_operator, recheck
 from landed.ops.audit import Action, ActionResult, Details, perform
 from landed.worker.definitions.registry import Registry
 from landed.worker.dispatch import restore_detection
@@ -44,8 +44,8 @@ class RestoreHistory(NamedTuple):
     """The history of restores after an operator has confirmed or dismissed one."""
 
     restores: tuple[Restore, ...]
-    sighting: Sighting
-    """Pass it to ``lineage.remember_sighting`` once the transaction has committed."""
+    state: LineageState
+    """Pass it to ``lineage.cache_state`` once the transaction has committed."""
     result: ActionResult
 
 
@@ -63,7 +63,7 @@ def confirm(
             the last time that a worker ran before the backup, or a promotion of the last 24 hours.
         suspect_us: For how long from now every new effect is suspect.
     """
-    sighting = restore_detection.check_for_restore(db).sighting
+    state = restore_detection.check_for_restore(db).state
 
     def work() -> tuple[Details, Details]:
         row = restore_detection.lock_row(db)
@@ -101,7 +101,7 @@ def confirm(
         return {"is_paused": is_detected}, {**after, "suspect_until_us": last.suspect_until}
 
     result = perform(db, action, "database.restore", restore_detection.SUBJECT, work)
-    return RestoreHistory(lineage.read_restores(db.conn), sighting, result)
+    return RestoreHistory(lineage.read_restores(db.conn), state, result)
 
 
 def _list_promotions_us(db: AppConnection, history: Sequence[Restore], now_us: int) -> list[int]:
@@ -113,7 +113,7 @@ def _list_promotions_us(db: AppConnection, history: Sequence[Restore], now_us: i
 
 def dismiss(db: AppConnection, action: Action) -> RestoreHistory:
     """Record that a detected change of the database lost no transaction, and end the pause."""
-    sighting = restore_detection.check_for_restore(db).sighting
+    state = restore_detection.check_for_restore(db).state
 
     def work() -> tuple[Details, Details]:
         row = restore_detection.lock_row(db)
@@ -126,7 +126,7 @@ def dismiss(db: AppConnection, action: Action) -> RestoreHistory:
         return {"is_paused": is_detected}, {"is_paused": False}
 
     result = perform(db, action, "database.nothing_lost", restore_detection.SUBJECT, work)
-    return RestoreHistory(lineage.read_restores(db.conn), sighting, result)
+    return RestoreHistory(lineage.read_restores(db.conn), state, result)
 
 
 def _store_and_close_incident(
@@ -158,7 +158,7 @@ def mark(
     contracts = records.load_all(db.conn)
     now_us = db.now_us()
     for effect in records.views(db.conn, effect_ids):
-        suspicion = suspicion_of(effect, history)
+        suspicion = find_suspect_period(effect, history)
         if suspicion is None or effect.state not in _MARKABLE_STATES:
             continue
         contract = _adjust_contract(contracts[effect.contract_digest], effect, registry)

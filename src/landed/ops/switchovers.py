@@ -16,7 +16,7 @@ from landed._internal.task_errors import ActionRejectedError
 from landed.db import lineage, switchovers, tables
 from landed.db.connection import AppConnection
 from landed.db.database import Database
-from landed.db.lineage import Sighting
+from landed.db.lineage import LineageState
 from landed.db.switchovers import Announcement
 from landed.ops.audit import Action, Details, perform
 from landed.worker.dispatch.restore_detection import SUBJECT, check_for_restore
@@ -53,40 +53,40 @@ def announce(
         writers &= database.read_sync(find_writers)
     # Not under the lock of the lineage row, which every starting process needs.
     database.transact_sync(lambda db: switchovers.reject_older_snapshots(db.conn))
-    announcement, sighting = database.transact_sync(partial(_set_ready, paused_at=paused_at))
-    lineage.remember_sighting(database.context, sighting)
+    announcement, state = database.transact_sync(partial(_set_ready, paused_at=paused_at))
+    lineage.cache_state(database.context, state)
     return announcement
 
 
 def _pause(db: AppConnection, action: Action, within_s: int) -> int:
     """Store an announcement or extend the present one, and return when its pause began."""
-    sighting = check_for_restore(db, is_marking=True, needs_timeline=True).sighting
+    state = check_for_restore(db, is_marking=True, needs_timeline=True).state
 
     def work() -> tuple[Details, Details]:
-        if sighting.timeline is None:
+        if state.timeline is None:
             raise ConfigurationError(
                 "This role cannot read PostgreSQL's timeline, so Landed could not recognize the "
                 "promotion. Grant it EXECUTE on pg_current_wal_lsn() and pg_walfile_name(pg_lsn)."
             )
         present = switchovers.read_announcement(db.conn) or Announcement(
-            timeline=sighting.timeline, paused_at=sighting.at, expires_at=0
+            timeline=state.timeline, paused_at=state.at, expires_at=0
         )
-        expires_at = max(present.expires_at, sighting.at + within_s * 1_000_000)
+        expires_at = max(present.expires_at, state.at + within_s * 1_000_000)
         switchovers.store_announcement(db.conn, replace(present, expires_at=expires_at))
         db.conn.execute(update(tables.lineage).values(is_paused=True))
         after = {"paused_at_us": present.paused_at, "expires_at_us": expires_at}
-        return {"is_paused": sighting.is_paused}, after
+        return {"is_paused": state.is_paused}, after
 
     paused_at = perform(db, action, "database.switchover", SUBJECT, work).after["paused_at_us"]
     assert isinstance(paused_at, int)
     return paused_at
 
 
-def _set_ready(db: AppConnection, paused_at: int) -> tuple[Announcement, Sighting]:
-    sighting = check_for_restore(db, is_marking=True).sighting
+def _set_ready(db: AppConnection, paused_at: int) -> tuple[Announcement, LineageState]:
+    state = check_for_restore(db, is_marking=True).state
     announcement = replace(_read_unexpired(db, paused_at), is_ready=True)
     switchovers.store_announcement(db.conn, announcement)
-    return announcement, sighting
+    return announcement, state
 
 
 def _read_unexpired(db: AppConnection, paused_at: int) -> Announcement:
@@ -105,30 +105,32 @@ def await_promotion(database: Database, announcement: Announcement) -> Outcome:
     Each check advances the lineage row's counter. A standby that stops receiving commits then has a
     lower one than this process has seen, which overrules the announcement.
     """
-    sighting = lineage.last_sighting(database.context)
-    announced_restores = sighting.restores
+    state = lineage.get_cached_state(database.context)
+    announced_restores = state.restores
     present: Announcement | None = announcement
 
-    def check(db: AppConnection) -> tuple[Sighting, Announcement | None, bool]:
-        sighting = check_for_restore(db, is_marking=True).sighting
-        promotions = switchovers.read_promotions(db.conn, sighting.at)
+    def check(db: AppConnection) -> tuple[LineageState, Announcement | None, bool]:
+        state = check_for_restore(db, is_marking=True).state
+        promotions = switchovers.read_promotions(db.conn, state.at)
         is_covered = any(one.old_timeline == announcement.timeline for one in promotions)
-        return sighting, switchovers.read_announcement(db.conn), is_covered
+        return state, switchovers.read_announcement(db.conn), is_covered
 
     while present is not None:  # a second announcement may have extended it
-        left_s = (present.expires_at + switchovers.CLOCK_SKEW_US - sighting.at) / 1_000_000
-        result = _outlast_outage(partial(database.transact_sync, check), left_s + _LAST_CHECK_S)
+        left_s = (present.expires_at + switchovers.CLOCK_SKEW_US - state.at) / 1_000_000
+        result = _retry_during_outage(
+            partial(database.transact_sync, check), left_s + _LAST_CHECK_S
+        )
         if result is None:
             return "unreachable"
-        sighting, present, is_covered = result
-        lineage.remember_sighting(database.context, sighting)
-        if sighting.timeline != announcement.timeline:
-            is_lossless = is_covered and sighting.restores == announced_restores
+        state, present, is_covered = result
+        lineage.cache_state(database.context, state)
+        if state.timeline != announcement.timeline:
+            is_lossless = is_covered and state.restores == announced_restores
             return "promoted" if is_lossless else "not_covered"
     return "expired"
 
 
-def _outlast_outage(call: Callable[[], T], timeout_s: float) -> T | None:
+def _retry_during_outage(call: Callable[[], T], timeout_s: float) -> T | None:
     """Return the first result of ``call``, or ``None`` after the timeout. Pause before each call."""
     deadline_s = time.monotonic() + timeout_s
     while time.monotonic() < deadline_s:

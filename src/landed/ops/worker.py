@@ -41,7 +41,7 @@ from landed.worker.dispatch.loops import (
     Loop,
     Wakeup,
     WorkerRun,
-    notify_nobody,
+    notify_noop,
     report_failure,
 )
 from landed.worker.dispatch.restore_detection import RestoreWatcher
@@ -255,14 +255,14 @@ class Worker:
         progress = Progress() if self._runtime is None else self._runtime.progress
         # On SQLite, every loop waits for a long job. The job's timeout limits that wait.
         self._worker_run.round = partial(
-            progress.round, is_excused=lambda: self._database.is_write_locked
+            progress.round, is_exempt=lambda: self._database.is_write_locked
         )
         dispatcher = Dispatcher(
             [*self._watchers, *self.loops],
             self._database,
             self._worker_run,
             on_event=self._on_event,
-            notify_remote=notify_nobody if self._runtime is None else self._runtime.notify_finished,
+            notify_remote=notify_noop if self._runtime is None else self._runtime.notify_finished,
         )
         heartbeat = asyncio.create_task(self._send_heartbeats(), name="landed heartbeat")
         try:

@@ -83,10 +83,10 @@ class StripeApi(Api):
         """Return whether a URL belongs to Stripe or to the configured API URL."""
         return url.host.endswith(".stripe.com") or super().serves(url)
 
-    def follows_key_check(self, refusal: BaseException, key: str) -> bool:
+    def follows_key_check(self, rejection: BaseException, key: str) -> bool:
         """Return whether an error of the SDK is a decline or a replay under ``key``."""
         error: Any
-        for error in iter_causes(refusal):
+        for error in iter_causes(rejection):
             if getattr(error, "http_status", None):  # a stripe.StripeError
                 headers = getattr(error, "headers", None) or {}
                 lowercase = {name.lower(): value for name, value in headers.items()}
@@ -216,7 +216,7 @@ def _define_adapter() -> Any:
     def without_key(headers: Mapping[str, str]) -> dict[str, str]:
         """Remove the key that the SDK generates for each call, so that Landed adds its own."""
         if not is_generated_key(headers.get("Idempotency-Key", "")):
-            return dict(headers)  # `api` refuses the application's own key
+            return dict(headers)  # `api` rejects the application's own key
         return {name: value for name, value in headers.items() if name != "Idempotency-Key"}
 
     class Adapter(stripe.HTTPClient):

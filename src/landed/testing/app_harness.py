@@ -391,9 +391,11 @@ class Harness:
             _running_effect.reset(token)
 
     def _block(self, effect: str, host: str, port: int, is_open: bool) -> None:
-        is_bystander = is_open and _running_effect.get() is None  # such as a debugger's thread
+        is_unrelated_thread = (
+            is_open and _running_effect.get() is None
+        )  # such as a debugger's thread
         if (
-            is_bystander
+            is_unrelated_thread
             or host in self._allowed_hosts
             or is_database_port(self._conn.engine.url, port)
         ):
@@ -507,7 +509,7 @@ class _SavepointDatabase(Database):
         del task_connections
         return self
 
-    def with_patience(self) -> Database:
+    def without_statement_timeout(self) -> Database:
         return self
 
     async def transact(self, work: Work[R], **_: Unpack[TransactionOptions]) -> R:

@@ -406,7 +406,7 @@ class Runtime:
         attempt = self._startup.run_in_background(self._prepare_on_own_connection)
         if attempt.has_succeeded_in_time():
             return
-        with connect() as conn, self._using_own_rights(conn):
+        with connect() as conn, self._as_login_role(conn):
             migrations.check_privileges(conn, migrations.CORE)
             version = migrations.read_version(conn)
             if version >= migrations.CORE.newest or not self.auto_migrate:
@@ -578,10 +578,10 @@ class Runtime:
 
     def _run_with_own_rights(self, work: Callable[[Tx], R], tx: Tx) -> R:
         """Call ``work``, and suspend a tenant's role meanwhile if it cannot use Landed's tables."""
-        with self._using_own_rights(tx.conn):
+        with self._as_login_role(tx.conn):
             return work(tx)
 
-    def _using_own_rights(self, conn: Connection) -> AbstractContextManager[object]:
+    def _as_login_role(self, conn: Connection) -> AbstractContextManager[object]:
         return nullcontext() if self.tenants is None else as_login_role(conn, restricted_role(conn))
 
     def numbers_at_commit(self, tx: Tx) -> bool:

@@ -12,7 +12,7 @@ from typing import Final
 from landed.db.connection import is_outage
 from landed.db.pools import create_waiter
 
-_PATIENCE_S: Final = 2.0
+_WAIT_S: Final = 2.0
 """A startup that has a connection is much faster, unless it creates tables."""
 
 
@@ -20,7 +20,7 @@ class StartupAttempt:
     """One call of the startup function, on its own thread. Callers may wait on threads or in greenlets."""
 
     def __init__(self, start: Callable[[], None]) -> None:
-        self._patient_until_s = time.monotonic() + _PATIENCE_S
+        self._wait_until_s = time.monotonic() + _WAIT_S
         self.result: Future[None] = Future()
         self.result.set_running_or_notify_cancel()  # so that no waiter can cancel it for all
         run = contextvars.copy_context().run
@@ -46,7 +46,7 @@ class StartupAttempt:
         Any other error of the startup is raised.
         """
         has_ended_within = create_waiter(self.result)
-        remaining_s = max(self._patient_until_s - time.monotonic(), 0)
+        remaining_s = max(self._wait_until_s - time.monotonic(), 0)
         if not has_ended_within(remaining_s):
             return False
         if is_outage(self.result.exception()):
@@ -57,7 +57,7 @@ class StartupAttempt:
     def wait(self) -> None:
         """Wait until it has ended, and raise its error."""
         has_ended_within = create_waiter(self.result)
-        while not has_ended_within(_PATIENCE_S):
+        while not has_ended_within(_WAIT_S):
             pass
         self.result.result()
 
@@ -85,4 +85,4 @@ class Startup:
             and attempt.thread.is_alive()
             and attempt.thread is not threading.current_thread()
         ):
-            attempt.thread.join(_PATIENCE_S)
+            attempt.thread.join(_WAIT_S)

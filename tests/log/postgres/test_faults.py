@@ -117,7 +117,7 @@ def test_a_failed_connection_attempt_counts_as_not_sent(
     with pytest.raises(psycopg.OperationalError) as failed:
         psycopg.connect(connection.info.dsn + " " + change)
     assert classify_error(failed.value, CONNECTING).kind is kind
-    assert "\n" not in str(storage_error(failed.value, CONNECTING, doing="here"))
+    assert "\n" not in str(storage_error(failed.value, CONNECTING, operation="here"))
 
 
 def test_a_client_side_psycopg_error_is_classified_as_rejected_even_during_commit(

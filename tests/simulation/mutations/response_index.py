@@ -110,7 +110,7 @@ def age_by_wall_clock(swap: Swap) -> None:
     def by_wall(*, batch_ms: int, newest_ms: int, life_ms: float) -> float:
         return life_ms - max(0, sim_loop().clock(this_host()).wall_ms() - batch_ms)
 
-    swap(fold, "life_left_ms", by_wall)
+    swap(fold, "remaining_ttl_ms", by_wall)
 
 
 @_rule(

@@ -562,7 +562,7 @@ def checks_key_first_assumed(swap: Swap) -> None:
 
 @_rule("A bare 404 or 409 proves nothing about a repeat", "it is final", "outcome_is_true")
 def vague_status_is_proof(swap: Swap) -> None:
-    swap(outcomes, "_VAGUE_STATUSES", ())
+    swap(outcomes, "_INCONCLUSIVE_STATUSES", ())
 
 
 @_rule("A refused repeat is sent once more", "it needs an operator", "refusal_is_sent_once_more")

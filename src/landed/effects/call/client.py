@@ -26,7 +26,7 @@ from landed.effects.call.endpoint_guard import EndpointGuard, identify_write
 from landed.effects.call.host_limits import Slot
 from landed.effects.call.sdk_errors import (
     body_of,
-    find_doubt,
+    describe_returned_error,
     has_lost_response,
     is_network_error,
     iter_causes,
@@ -652,7 +652,7 @@ def conclude_attempt(
         earlier_codes: The response codes of the earlier attempts whose outcome is unknown.
         is_declared: Whether the application set ``on_unknown``.
         has_predicate: Whether ``fail_on`` is a function.
-        expected_statuses: The status codes that the application treats as business refusals.
+        expected_statuses: The status codes that the application treats as business rejections.
         declared: The meaning of ``error`` according to ``retry_on`` and ``fail_on``.
         return_value: The function's return value.
         error: The exception that the function raised, or the timeout error.
@@ -674,7 +674,7 @@ def conclude_attempt(
     is_read_outage = _is_ended_by_outage(read, error, return_value, needs_status=needs_status)
     expects_write = not (is_found or is_read_outage)
     statuses = [*map(status_of_error, iter_causes(error)), status_of(return_value)]
-    is_refused = bool(sends) and isinstance(sends[-1].outcome, RejectedByApi)
+    is_rejected = bool(sends) and isinstance(sends[-1].outcome, RejectedByApi)
     outcome = classify_attempt(
         ObservedAttempt(
             contract=contract,
@@ -687,7 +687,7 @@ def conclude_attempt(
             and error is not None
             and recorder.api.follows_key_check(error, recorder.key),
             earlier_codes=earlier_codes,
-            is_same_write=recorder.is_same_write if is_refused else None,
+            is_same_write=recorder.is_same_write if is_rejected else None,
             is_declared=is_declared,
             sends=sends,
             blocked=recorder.blocked,
@@ -706,7 +706,7 @@ def conclude_attempt(
             is_lost=has_lost_response(error),
             is_network_error=is_network_error(error),
             error_status=next(filter(None, statuses), None),
-            doubt="" if sends else find_doubt(return_value),
+            returned_error="" if sends else describe_returned_error(return_value),
             other_host=recorder.other_host,
         )
     )

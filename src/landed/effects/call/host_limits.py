@@ -142,12 +142,16 @@ class HostLimiter:
             self._vacate(host or self._own_host, calls)
 
     def record_outcome(
-        self, outcome: AttemptOutcome | None, slot: Slot | None = None, *, is_costly: bool = False
+        self,
+        outcome: AttemptOutcome | None,
+        slot: Slot | None = None,
+        *,
+        needs_review: bool = False,
     ) -> None:
         """Release a finished call's capacity, and update the circuit breaker.
 
         Only timeouts, server errors and failed connections count as failures. ``None`` is a call that
-        failed for a reason of its own, and says nothing about the API. ``is_costly`` means that
+        failed for a reason of its own, and says nothing about the API. ``needs_review`` means that
         the failure needs an operator, so the pause grows to the length of the outage so far.
         """
         host = (slot and slot.host) or self._own_host
@@ -169,9 +173,9 @@ class HostLimiter:
         if self._is_open(host):
             doublings = min(host.failures - settings.breaker_after, 16)
             longest_s = min(settings.breaker_max_s, settings.breaker_s * 2**doublings)
-            if is_costly:
+            if needs_review:
                 outage_s = (self._now_ms() - host.opened_ms) / 1000
-                longest_s = max(longest_s, min(settings.breaker_costly_max_s, outage_s))
+                longest_s = max(longest_s, min(settings.breaker_review_max_s, outage_s))
             pause_s = longest_s * (0.5 + self._rng.random() / 2)
             host.paused_until_ms = self._now_ms() + pause_s * 1000
             self._on_event("api.paused", {**fields, "seconds": pause_s})
@@ -311,7 +315,7 @@ class Slot:
             return False
         return asyncio.run_coroutine_threadsafe(self.enter(host), self._loop).result()
 
-    def release(self, outcome: AttemptOutcome | None, *, is_costly: bool = False) -> None:
+    def release(self, outcome: AttemptOutcome | None, *, needs_review: bool = False) -> None:
         """Release the reservation, and report the call's outcome to the circuit breaker.
 
         Pass ``None`` if the outcome says nothing about the host's health.
@@ -323,9 +327,11 @@ class Slot:
         has_failed = isinstance(outcome, Ambiguous | NotSent)
         is_mistake = isinstance(outcome, NotSent) and outcome.is_mistake
         # The limit on a tenant's overdue threads stops its calls, without a pause for the others.
-        is_contained = self.is_tenant_hanging and not is_costly
+        is_contained = self.is_tenant_hanging and not needs_review
         is_neutral = is_mistake or (has_failed and (is_contained or not self.is_api_at_fault))
-        self._limiter.record_outcome(None if is_neutral else outcome, self, is_costly=is_costly)
+        self._limiter.record_outcome(
+            None if is_neutral else outcome, self, needs_review=needs_review
+        )
         if not has_failed:
             self._limiter.forget(self.effect_id)
 

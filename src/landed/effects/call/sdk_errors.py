@@ -139,7 +139,7 @@ def body_of(value: Any) -> bytes | None:
     return None
 
 
-def find_doubt(return_value: Any) -> str:
+def describe_returned_error(return_value: Any) -> str:
     """Return why a return value looks like an unchecked error response, or ``""``."""
     status = status_of(return_value)
     with suppress(Exception):  # a return value may be anything
@@ -169,7 +169,7 @@ def find_smtp_rejection(error: BaseException) -> int | None:
 
 
 def is_bad_recipient(error: BaseException) -> bool:
-    """Return whether a mail server refused the recipients, and gave no other reason than their addresses.
+    """Return whether a mail server rejected the recipients, and gave no other reason than their addresses.
 
     Any other rejection may be the sender's problem, such as a quota or a denied relay.
     """
@@ -183,5 +183,5 @@ def is_bad_recipient(error: BaseException) -> bool:
 def _smtp_code(error: BaseException) -> int:
     if isinstance(error, smtplib.SMTPRecipientsRefused):
         return min((code for code, _ in error.recipients.values()), default=0)
-    is_refusal = isinstance(error, smtplib.SMTPSenderRefused | smtplib.SMTPDataError)
-    return getattr(error, "smtp_code", 0) if is_refusal else 0  # not a 421 in reply to QUIT
+    is_rejection = isinstance(error, smtplib.SMTPSenderRefused | smtplib.SMTPDataError)
+    return getattr(error, "smtp_code", 0) if is_rejection else 0  # not a 421 in reply to QUIT

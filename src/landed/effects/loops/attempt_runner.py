@@ -265,8 +265,8 @@ class AttemptRunner:
         is_manual = contract.ambiguity == "manual" and not contract.is_same_key_safe
         # In an outage, most requests are not executed, and only a final absence proves that.
         can_prove_absence = contract.lookup is not None and contract.lookup.absence != "none"
-        is_costly = is_manual and not can_prove_absence and isinstance(outcome, Ambiguous)
-        attempt.slot.release(outcome, is_costly=is_costly)
+        needs_review = is_manual and not can_prove_absence and isinstance(outcome, Ambiguous)
+        attempt.slot.release(outcome, needs_review=needs_review)
         if attempt.slot.is_denied and isinstance(outcome, NotSent | NotExecuted):
             outcome = NotExecuted(code=DEFERRED)
         function = attempt.begun.effect.function
@@ -391,7 +391,7 @@ class AttemptRunner:
         """Record a retry that left the outcome unknown as an inconclusive status check.
 
         Each inconclusive check lengthens the delay before the next one. Repeated inconclusive
-        checks open an incident. A refusal that awaits its replay is not one, because the API works.
+        checks open an incident. A rejection that awaits its replay is not one, because the API works.
         """
         outcome = finished.outcome
         if isinstance(outcome, Ambiguous) and outcome.awaits_replay:

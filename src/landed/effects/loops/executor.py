@@ -232,7 +232,7 @@ class ApiLoop(QueueRunner[W]):
 
     def _is_database_paused(self) -> bool:
         """Return whether a detected restore or an announced switchover has paused all effects."""
-        return lineage.last_sighting(self.database.context).is_paused
+        return lineage.get_cached_state(self.database.context).is_paused
 
 
 class Executor(ApiLoop[AttemptToSend]):

@@ -304,7 +304,7 @@ class Reconciler(ApiLoop[claims.Claim]):
         if not await self._attempt_limits.wait_for_slots(claim, wait_max_s=BUSY_WAIT_S):
             return False
         # Wait longer than a lookup does, so that other lookups cannot starve the resend.
-        permit = None if self._rate is None else await self._rate.wait_for_call(patience=2)
+        permit = None if self._rate is None else await self._rate.wait_for_call(deadline_factor=2)
         if not self._can_send(effect) or not await self._hosts.reserve_for_resend():
             await self._runner.confirm_permit(permit, 0)
             return False

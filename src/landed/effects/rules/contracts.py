@@ -255,8 +255,8 @@ class Contract:
     stores_errors: StoredErrors | None = None
     """The errors that the API stores under a key and replays.
 
-    If it stores any, a retry that is refused after an unknown outcome is sent once more. The header
-    ``Idempotent-Replayed: true`` then makes the refusal final. This field alone never does.
+    If it stores any, a retry that is rejected after an unknown outcome is sent once more. The header
+    ``Idempotent-Replayed: true`` then makes the rejection final. This field alone never does.
     """
     lookup: Lookup | None = None
     fence: Fence | None = None

@@ -25,7 +25,7 @@ from landed.effects.rules.states import (
 EXECUTED: Final = (Success, Accepted)
 NOT_EXECUTED: Final = (NotSent, NotExecuted)
 UNKNOWN: Final = (Ambiguous, InFlight, KeyConflict)
-_VAGUE_STATUSES: Final = (401, 403, 404, 407, 409, 425, 429)
+_INCONCLUSIVE_STATUSES: Final = (401, 403, 404, 407, 409, 425, 429)
 """A proxy, or an earlier request that is still in progress, can cause these."""
 
 
@@ -49,7 +49,7 @@ class ObservedAttempt:
         follows_unknown: An earlier attempt may have been executed.
         is_key_forgotten: The API may no longer know the idempotency key of that attempt.
         checks_key_first: The application declares that the API looks at the key before anything else.
-        follows_key_check: The API gives this attempt's refusal only after it has looked at the key.
+        follows_key_check: The API gives this attempt's rejection only after it has looked at the key.
         earlier_codes: The response codes of the earlier attempts whose outcome is unknown.
         is_same_write: The write equals the earlier ones whose outcome is unknown. ``None`` if not known.
         is_declared: The application set ``on_unknown``, so the write may not be recorded.
@@ -65,11 +65,11 @@ class ObservedAttempt:
         has_later_read: The last request was a read, so a claim may not describe the write.
         declared: The meaning of the exception according to ``retry_on`` and ``fail_on``.
         has_predicate: ``fail_on`` is a function, so it can read the body of a response.
-        expected_statuses: The status codes that the application treats as business refusals.
+        expected_statuses: The status codes that the application treats as business rejections.
         is_lost: The exception or one of its causes reports a lost response.
         is_network_error: It reports any failed connection or error response.
         error_status: The HTTP status that the exception or an unchecked response reports, or ``None``.
-        doubt: Why returning does not show that an unrecorded write succeeded, or ``""``.
+        returned_error: Why returning does not show that an unrecorded write succeeded, or ``""``.
         other_host: The host of a recorded client's last write, if it is not the API's host.
     """
 
@@ -98,7 +98,7 @@ class ObservedAttempt:
     is_lost: bool = False
     is_network_error: bool = False
     error_status: int | None = None
-    doubt: str = ""
+    returned_error: str = ""
     other_host: str = ""
 
     @property
@@ -113,7 +113,7 @@ class ObservedAttempt:
         return is_declared or isinstance(self.claim, RejectedByApi)
 
     def expects_rejection(self, code: str) -> bool:
-        """Return whether a rejection with this status is a business refusal, and not a possible bug."""
+        """Return whether a rejection with this status is expected by the application, and not a possible bug."""
         return code == "402" or code in self.expected_statuses or self.names_rejection
 
 
@@ -172,7 +172,7 @@ def _classify_unrecorded(attempt: ObservedAttempt) -> Send:
 
     Landed saw no write request, so it relies on what the function returned or raised.
     """
-    if not attempt.error and not attempt.doubt:  # row 1
+    if not attempt.error and not attempt.returned_error:  # row 1
         is_durable = attempt.contract.statuses.is_success_durable
         return Send(Success(b"null") if is_durable else Accepted())
     if attempt.is_read_outage and not attempt.is_key_read:  # row 2
@@ -185,7 +185,7 @@ def _classify_unrecorded(attempt: ObservedAttempt) -> Send:
     may_hide_a_send = attempt.is_keyed and isinstance(attempt.declared, NotSent)
     if declared_outcome is not None and not attempt.is_lost and not may_hide_a_send:  # rows 2 and 3
         return Send(declared_outcome)
-    return Send(Ambiguous(attempt.error or attempt.doubt))  # row 4
+    return Send(Ambiguous(attempt.error or attempt.returned_error))  # row 4
 
 
 def _account_for_earlier_sends(attempt: ObservedAttempt, send: Send) -> AttemptOutcome:
@@ -232,7 +232,7 @@ def _account_for_earlier_sends(attempt: ObservedAttempt, send: Send) -> AttemptO
 
 
 def _can_await_replay(attempt: ObservedAttempt, code: str) -> bool:
-    """Return whether one more send can show that a refusal is the stored result of the key (row 6)."""
+    """Return whether one more send can show that a rejection is the stored result of the key (row 6)."""
     contract = attempt.contract
     if contract.stores_errors in (None, "none") or not contract.is_response_final_for_all:
         return False
@@ -242,7 +242,7 @@ def _can_await_replay(attempt: ObservedAttempt, code: str) -> bool:
 
 
 def _proves_key_unused(attempt: ObservedAttempt, code: str) -> bool:
-    """Return whether the API would have repeated a success instead of giving this refusal (row 6)."""
+    """Return whether the API would have repeated a success instead of giving this rejection (row 6)."""
     if not attempt.contract.is_response_final_for_all:
         return False
     if attempt.follows_key_check:
@@ -250,10 +250,10 @@ def _proves_key_unused(attempt: ObservedAttempt, code: str) -> bool:
     # An exception of a client that is not recorded may come from a call before the write.
     if not (attempt.checks_key_first and attempt.sends and attempt.expects_rejection(code)):
         return False
-    # A provider refuses a known key with another request, often with a status such as 422.
+    # A provider rejects a known key with another request, often with a status such as 422.
     if attempt.is_same_write is False:
         return False
-    if int(code) not in _VAGUE_STATUSES and attempt.is_same_write:
+    if int(code) not in _INCONCLUSIVE_STATUSES and attempt.is_same_write:
         return True
     is_matched = attempt.has_predicate and isinstance(attempt.declared, RejectedByApi)
     is_recognized = is_matched or isinstance(attempt.claim, RejectedByApi)
@@ -307,7 +307,7 @@ def _limit_retries(attempt: ObservedAttempt, outcome: AttemptOutcome) -> Attempt
     if attempt.sends or stays_unknown:
         return outcome  # the contract allows no retry
     # Incidents of the function's own errors are grouped, so that an operator can retry them at once.
-    may_be_sent = attempt.is_declared or attempt.is_network_error or attempt.doubt
+    may_be_sent = attempt.is_declared or attempt.is_network_error or attempt.returned_error
     is_own = not (may_be_sent or attempt.follows_unknown)
     halt = EffectReason.FUNCTION_ERROR if is_own else EffectReason.UNRECORDED_ERROR
     return Ambiguous(detail, code, halt=halt)

@@ -145,7 +145,7 @@ class RejectedByApi(NamedTuple):
     result: bytes = b""
     code: str = ""
     is_expected: bool = True
-    """Whether the application treats it as a business refusal. Otherwise it may be a bug."""
+    """Whether the application treats it as a business rejection. Otherwise it may be a bug."""
 
 
 class Fenced(NamedTuple):
@@ -203,9 +203,9 @@ class Ambiguous(NamedTuple):
     is_own_error: bool = False
     """The function failed without a recorded write, and nothing points to the API or the network."""
     is_expected_rejection: bool = False
-    """A retry was refused in a way that the application expects. An earlier attempt is still unknown."""
+    """A retry was rejected in a way that the application expects. An earlier attempt is still unknown."""
     awaits_replay: bool = False
-    """A retry was refused, and one more shows whether the API has stored that refusal under the key."""
+    """A retry was rejected, and one more shows whether the API has stored that rejection under the key."""
 
 
 class Abandoned(NamedTuple):

@@ -227,14 +227,14 @@ def begin_all(
     """
     # Whether a retry is allowed cannot change while the state and the attempt number are unchanged,
     # except that its window can end. The statement below checks the window.
-    sighting = lineage.last_sighting(db.context)
-    known_restores = lineage.decode_restores(sighting.restores)
+    lineage_state = lineage.get_cached_state(db.context)
+    known_restores = lineage.decode_restores(lineage_state.restores)
     candidates: dict[UUID, tuple[EffectView, Contract]] = {}
     for effect, contract in requested:
         transition = decide(EffectTrigger.BEGIN, situation_of(effect.history, contract, now_us=0))
         if transition.kind is not TransitionKind.MOVE:
             continue
-        if restores.suspicion_of(effect, known_restores) is None:
+        if restores.find_suspect_period(effect, known_restores) is None:
             candidates[effect.effect_id] = (effect, contract)
     rows = [
         {
@@ -245,7 +245,7 @@ def begin_all(
             "timeout_us": int(to_seconds(contract.timeout) * 1_000_000),
             "worker": worker,
             "pinned_key": restores.pinned_key_of(effect, known_restores),
-            **lineage.seen_values(sighting),
+            **lineage.seen_values(lineage_state),
         }
         for effect_id, (effect, contract) in candidates.items()
     ]

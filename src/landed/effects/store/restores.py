@@ -5,7 +5,7 @@ been executed in the lost interval, so its outcome is unknown.
 
 - A suspect effect from the backup still has the idempotency key with which it would have been sent.
 - A suspect effect that was enqueued again has that key only if its application key is reproducible
-  (``stable_key=True``). Otherwise the lost twin may have had another id, and this id may have
+  (``stable_key=True``). Otherwise the lost original may have had another id, and this id may have
   belonged to another operation. Neither a retry nor a lookup proves anything, so it becomes an incident.
 - Any other new effect gets a key with the restore's epoch, in case its id was used in the lost interval.
 
@@ -43,7 +43,7 @@ _PRESERVED_REASONS: Final = frozenset(
 )
 
 
-class Suspicion(NamedTuple):
+class SuspectPeriod(NamedTuple):
     """The period in which an effect may have been sent, in microseconds since the Unix epoch."""
 
     since_us: int
@@ -52,7 +52,7 @@ class Suspicion(NamedTuple):
     """Whether it would have been sent with the idempotency key that it has now."""
 
 
-def suspicion_of(effect: EffectView, restores: Sequence[Restore]) -> Suspicion | None:
+def find_suspect_period(effect: EffectView, restores: Sequence[Restore]) -> SuspectPeriod | None:
     """Return when an effect may have been sent by lost transactions, or ``None`` if it was not."""
     suspicions = []
     due_us = max(effect.created_at, effect.not_before or 0)
@@ -67,10 +67,12 @@ def suspicion_of(effect: EffectView, restores: Sequence[Restore]) -> Suspicion |
             continue
         if since_us < restore.at:
             is_key_known = is_copied or effect.has_stable_key
-            suspicions.append(Suspicion(max(since_us, restore.lost_from), restore.at, is_key_known))
+            suspicions.append(
+                SuspectPeriod(max(since_us, restore.lost_from), restore.at, is_key_known)
+            )
     if not suspicions:
         return None
-    return Suspicion(
+    return SuspectPeriod(
         since_us=min(suspicion.since_us for suspicion in suspicions),
         until_us=max(suspicion.until_us for suspicion in suspicions),
         is_key_known=all(suspicion.is_key_known for suspicion in suspicions),
@@ -85,13 +87,13 @@ def may_have_lost_retry(effect: EffectView, restores: Sequence[Restore]) -> bool
         or effect.state is EffectState.PARKED
         or effect.reason == EffectReason.FUNCTION_ERROR
     )
-    return is_retryable and suspicion_of(effect, restores) is not None
+    return is_retryable and find_suspect_period(effect, restores) is not None
 
 
 def may_have_had_another_key(effect: EffectView) -> bool:
-    """Return whether an effect's unknown attempt is that of a lost twin, whose key is not known.
+    """Return whether an effect's unknown attempt is that of a lost original, whose key is not known.
 
-    A refusal under the present key says nothing about that twin. ``recheck`` dates such an attempt no
+    A rejection under the present key says nothing about the original. ``recheck`` dates such an attempt no
     later than the time at which the effect was due, and a real attempt starts after that time.
     """
     has_epoch = effect.pinned_key is not None and not effect.has_stable_key
@@ -133,7 +135,7 @@ def shared_cause(effect: EffectView) -> str:
     return incidents.cause_digest(reason, effect.api, effect.function)
 
 
-def needs_operator(suspicion: Suspicion, contract: Contract) -> bool:
+def needs_operator(suspicion: SuspectPeriod, contract: Contract) -> bool:
     """Return whether neither a retry nor a lookup may resolve a suspect effect."""
     return not suspicion.is_key_known and contract.ambiguity != "duplicates_tolerated"
 
@@ -161,7 +163,7 @@ def recheck(
     if effect.state in TERMINAL:
         return effect
     restores = lineage.read_restores(db.conn)
-    suspicion = suspicion_of(effect, restores)
+    suspicion = find_suspect_period(effect, restores)
     if suspicion is None:
         return effect
     contract = contract or records.load(db.conn, effect.contract_digest) or Contract()

@@ -64,10 +64,10 @@ from landed.effects.store.records import (
 )
 from landed.effects.store.restores import (
     UNKNOWN_OUTCOME,
+    find_suspect_period,
     may_have_lost_retry,
     recheck,
     shared_cause,
-    suspicion_of,
 )
 from landed.worker.store import claims, incidents, tasks
 from landed.worker.store.subscriptions import Subscribers, effect_topic
@@ -733,7 +733,7 @@ def reschedule(
     if lost_due_us is not None:
         since_us = min(lost_due_us, effect.triggered_at or lost_due_us)
         lost_values: dict[str, object] = {"not_before": lost_due_us, "triggered_at": since_us}
-        if suspicion_of(replace(effect, **lost_values), read_restores(db.conn)) is not None:
+        if find_suspect_period(replace(effect, **lost_values), read_restores(db.conn)) is not None:
             values = lost_values  # it is marked as unknown when its new delay has passed
     if not try_transition(db.conn, effect, effect.state, values):
         return False

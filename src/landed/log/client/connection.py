@@ -157,7 +157,7 @@ class PoolConnection(asyncio.BufferedProtocol):
         loop: The event loop.
         options: The pool's options.
         version: The protocol version, one of ``CLIENT_VERSIONS``.
-        on_settled: Called when the connection gains capacity.
+        on_capacity: Called when the connection gains capacity.
         on_gone: Called once, after the socket is closed.
     """
 
@@ -171,13 +171,13 @@ class PoolConnection(asyncio.BufferedProtocol):
         options: PoolOptions,
         *,
         version: int,
-        on_settled: Callable[[PoolConnection], None],
+        on_capacity: Callable[[PoolConnection], None],
         on_gone: Callable[[PoolConnection], None],
     ) -> None:
         self._loop = loop
         self.wire = ClientConnection(version, options.max_request_bytes, options.max_response_bytes)
         self._older = None if version == CLIENT_VERSIONS[0] else version
-        self._on_settled = on_settled
+        self._on_capacity = on_capacity
         self._on_gone = on_gone
         self._buffer = bytearray(READ_BUFFER_BYTES)
         self._view = memoryview(self._buffer)
@@ -225,7 +225,7 @@ class PoolConnection(asyncio.BufferedProtocol):
 
     # --- Closing ---
 
-    def notice_end(self) -> None:
+    def detect_close(self) -> None:
         """Check whether the socket is closing, and if so, fail its pending requests.
 
         This detects a lost connection before asyncio calls ``connection_lost``.
@@ -290,7 +290,7 @@ class PoolConnection(asyncio.BufferedProtocol):
             self._break("protocol", str(error), malformed=True)
         if self.state is PoolConnectionState.RETIRING:
             self._retire(self.reason)
-        self._on_settled(self)
+        self._on_capacity(self)
 
     def eof_received(self) -> bool:
         """Close the connection, because no more responses can arrive."""
@@ -312,7 +312,7 @@ class PoolConnection(asyncio.BufferedProtocol):
     def resume_writing(self) -> None:
         """Let the connection accept requests again, now that its write buffer has drained."""
         self.is_writable = True
-        self._on_settled(self)
+        self._on_capacity(self)
 
     # --- Receiving ---
 
@@ -324,8 +324,8 @@ class PoolConnection(asyncio.BufferedProtocol):
             decoded = next_response(request.operation)
             if decoded is NEED_DATA:
                 return
-            is_farewell = type(decoded.response) is NotUnderstood
-            if decoded.correlation != request.correlation and not is_farewell:
+            is_final_error = type(decoded.response) is NotUnderstood
+            if decoded.correlation != request.correlation and not is_final_error:
                 raise RemoteProtocolError(
                     "The server sent a response with another request's correlation ID."
                 )
@@ -333,7 +333,7 @@ class PoolConnection(asyncio.BufferedProtocol):
             self.pending -= 1
             self.pending_bytes -= request.size
             request.end(decoded)
-            if is_farewell:
+            if is_final_error:
                 self._break(
                     "protocol", "the node could not decode an earlier request on this connection"
                 )
@@ -383,7 +383,7 @@ def flush_all(connections: Sequence[PoolConnection]) -> None:
 class Dialler:
     """A factory that opens connections to one log server and performs the handshake.
 
-    A connection calls ``on_settled`` when it can take more requests, and ``on_gone`` when it has
+    A connection calls ``on_capacity`` when it can take more requests, and ``on_gone`` when it has
     closed.
     """
 
@@ -393,13 +393,13 @@ class Dialler:
         *,
         options: PoolOptions,
         loop: asyncio.AbstractEventLoop,
-        on_settled: Callable[[PoolConnection], None],
+        on_capacity: Callable[[PoolConnection], None],
         on_gone: Callable[[PoolConnection], None],
     ) -> None:
         self._address = address
         self._options = options
         self._loop = loop
-        self._on_settled = on_settled
+        self._on_capacity = on_capacity
         self._on_gone = on_gone
         self._tls = _tls_of(options)
         key = options.identity_key
@@ -414,17 +414,17 @@ class Dialler:
             IdentityRejectedError: The server rejected the credentials.
             OSError: The server is unreachable or supports none of the client's versions.
         """
-        flaws = []
+        problems = []
         for version in CLIENT_VERSIONS:
             connection = await self._open(version)
-            flaw = await self._identify(connection)
-            if flaw is None:
+            problem = await self._identify(connection)
+            if problem is None:
                 return connection
-            flaws.append(flaw)
+            problems.append(problem)
         # A node hangs up on versions that it does not know, so the first failure may hide the cause.
         raise OSError(
             "Cannot connect to the log server, because the handshake failed: "
-            f"{'; '.join(dict.fromkeys(flaws))}"
+            f"{'; '.join(dict.fromkeys(problems))}"
         )
 
     async def _identify(self, connection: PoolConnection) -> str | None:
@@ -488,7 +488,7 @@ class Dialler:
                 loop,
                 self._options,
                 version=version,
-                on_settled=self._on_settled,
+                on_capacity=self._on_capacity,
                 on_gone=self._on_gone,
             )
 

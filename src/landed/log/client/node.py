@@ -401,7 +401,7 @@ class Node:
             address,
             options=options,
             loop=loop,
-            on_settled=self._on_capacity,
+            on_capacity=self._on_capacity,
             on_gone=self._on_connection_gone,
         )
         self._breaker = Breaker(options.breaker_cooldown_s)
@@ -533,7 +533,7 @@ class Node:
         """Assign queued requests to connections and send them, without yielding to the event loop."""
         self._is_scheduled = False
         for connection in self._connections:
-            connection.notice_end()
+            connection.detect_close()
         now = self._loop.time()
         plan = assign(
             self._live_requests(now),

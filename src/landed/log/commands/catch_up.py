@@ -1,6 +1,7 @@
 """Catch-up: folding an aggregate's new events while searching them for the current request.
 
-Every attempt starts with a catch-up, except a first attempt that uses the projection's state. The expected version of a write is the version that its attempt read up to.
+Every attempt starts with a catch-up, except a first attempt that uses the projection's state.
+The expected version of a write is the version that its attempt read up to.
 """
 
 from __future__ import annotations

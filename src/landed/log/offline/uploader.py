@@ -213,8 +213,8 @@ class Uploader:
             return _Failure(_SyncAction.RETRY_ALL, f"{type(error).__name__}: {error}")
         with suppress(ValueError, RecursionError):
             result = msgspec.json.decode(response.content, type=UploadResult)
-            has_news = result.cursor != cursor or result.deferred is not None or not events
-            if response.status_code == 200 and result.device == store.client_id and has_news:
+            has_progress = result.cursor != cursor or result.deferred is not None or not events
+            if response.status_code == 200 and result.device == store.client_id and has_progress:
                 return result
         return _classify(response)
 

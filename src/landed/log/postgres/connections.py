@@ -152,7 +152,7 @@ class Connections(OwnedByProcess):
             except psycopg.Error as error:
                 connection.close()
                 raise storage_error(
-                    error, TransactionPhase.CONNECTING, doing=self._dsn.label
+                    error, TransactionPhase.CONNECTING, operation=self._dsn.label
                 ) from error
         return connection, idle_connection is None
 

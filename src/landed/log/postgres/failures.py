@@ -141,7 +141,7 @@ def classify_error(error: BaseException, phase: TransactionPhase) -> ClassifiedE
 
 
 def storage_error(
-    error: BaseException, phase: TransactionPhase, *, doing: str = ""
+    error: BaseException, phase: TransactionPhase, *, operation: str = ""
 ) -> StorageError:
     """Convert a psycopg error to a ``StorageError`` with a one-line message.
 
@@ -149,7 +149,7 @@ def storage_error(
     """
     classified = classify_error(error, phase)
     text = str(error).strip().partition("\n")[0]
-    message = ": ".join(filter(None, (doing, classified.reason, text)))
+    message = ": ".join(filter(None, (operation, classified.reason, text)))
     if classified.remedy:
         message += f"; {classified.remedy}"
     elif phase is TransactionPhase.CONNECTING:

@@ -86,7 +86,7 @@ def migrate(
                 )
             phase = TransactionPhase.COMMITTING
     except psycopg.Error as error:
-        raise storage_error(error, phase, doing=f"migrating the {part} tables") from error
+        raise storage_error(error, phase, operation=f"migrating the {part} tables") from error
     return tuple(step.number for step in missing)
 
 
@@ -101,7 +101,9 @@ def grant(connection: psycopg.Connection[Any], statements: Sequence[str]) -> Non
             for statement in statements:
                 connection.execute(statement.encode())
     except psycopg.Error as error:
-        raise storage_error(error, TransactionPhase.WORKING, doing="granting privileges") from error
+        raise storage_error(
+            error, TransactionPhase.WORKING, operation="granting privileges"
+        ) from error
 
 
 def _make_schema(connection: psycopg.Connection[Any]) -> None:

@@ -99,7 +99,7 @@ def open_connection(dsn: Dsn, *, is_autocommit: bool = True) -> psycopg.Connecti
     try:
         return psycopg.connect(dsn.conninfo, autocommit=is_autocommit, **parameters)
     except psycopg.Error as error:
-        raise storage_error(error, TransactionPhase.CONNECTING, doing=dsn.label) from error
+        raise storage_error(error, TransactionPhase.CONNECTING, operation=dsn.label) from error
 
 
 def query_settings(connection: psycopg.Connection[Any]) -> ServerSettings:
@@ -151,7 +151,9 @@ def check_privileges(
                 tuple(map(list, zip(*needed, strict=True))),
             ).fetchall()
     except psycopg.Error as error:
-        raise storage_error(error, TransactionPhase.WORKING, doing="checking privileges") from error
+        raise storage_error(
+            error, TransactionPhase.WORKING, operation="checking privileges"
+        ) from error
     is_reader = not any(is_granted for _, kind, is_granted, _ in rows if kind != "SELECT")
     missing = [
         f"GRANT {kind} ON {name} TO {role}"

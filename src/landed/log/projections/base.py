@@ -194,7 +194,7 @@ class ExpiringResult(NamedTuple, Generic[S]):
     expires_at_ms: float
 
 
-def life_left_ms(*, batch_ms: int, newest_ms: int, life_ms: float) -> float:
+def remaining_ttl_ms(*, batch_ms: int, newest_ms: int, life_ms: float) -> float:
     """Return how many more milliseconds to cache a command's result, or 0 or less if it expired.
 
     Args:
@@ -293,7 +293,7 @@ def fold_page(
         if batch.version != version + 1:
             return VersionGap(version + 1, batch.version)
         version = batch.version
-        life_ms = life_left_ms(
+        life_ms = remaining_ttl_ms(
             batch_ms=batch.server_ms, newest_ms=newest_ms, life_ms=own_writes.life_ms
         )
         is_own = batch.client_id in own_writes.all_ids

@@ -190,7 +190,7 @@ class Header(NamedTuple):
     """Body size after decompression."""
     compression: int
 
-    def flaw(self, *, body_max: int, may_compress: bool = False) -> str | None:
+    def find_problem(self, *, body_max: int, may_compress: bool = False) -> str | None:
         """Validate the header, and return a description of the problem, or ``None`` if it is valid.
 
         ``body_max`` is the maximum body size in bytes. A compressed body is invalid unless

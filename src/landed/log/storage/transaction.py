@@ -208,10 +208,10 @@ def _choose_timing(change: Mutation, response: LogResponse, group: CommitGroup) 
 def build_rejection(error: BaseException) -> Busy | NotLoaded:
     """Convert a storage error into the response for a write that was not stored.
 
-    Return ``NotLoaded`` for lasting problems such as corruption or bad configuration. Otherwise
+    Return ``NotLoaded`` for permanent problems such as corruption or bad configuration. Otherwise
     return ``Busy``, which tells the client to retry.
     """
-    lasting = (
+    permanent = (
         ConfigurationError | StorageRejectedError | IncompatibleStorageError | StorageDamagedError
     )
-    return NotLoaded(str(error)) if isinstance(error, lasting) else Busy()
+    return NotLoaded(str(error)) if isinstance(error, permanent) else Busy()

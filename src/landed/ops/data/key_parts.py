@@ -14,7 +14,7 @@ def has_part(
     Args:
         template: The key's template, such as ``{order}/{attempt}``.
         key: The stored key, without its tenant.
-        reference: What the operator asked for.
+        reference: The reference that the operator entered.
         read_argument: Returns the stored value of a field, or ``None``. It decides if the key can be
             split in several ways, as ``ann-marie-2`` can for ``{user}-{plan}``.
     """

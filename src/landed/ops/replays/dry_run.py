@@ -144,7 +144,7 @@ class DryRun:
 
         with suppress(_RollbackError):
             # It calls the application's handlers, which may take any time.
-            await self._database.with_patience().transact(run)
+            await self._database.without_statement_timeout().transact(run)
 
     def _handle(
         self,

@@ -170,7 +170,7 @@ def cancel(db: AppConnection, action: Action, *targets: EffectToChange) -> Actio
         unsent = []
         for effect, target in locked:
             current = effect
-            if restores.suspicion_of(effect, history) is not None:
+            if restores.find_suspect_period(effect, history) is not None:
                 current = restores.recheck(db, effect, target.contract, is_cancelling=True)
             if current is effect:
                 kind = decide(
@@ -229,7 +229,7 @@ def resolve_manually(
     db: AppConnection,
     action: Action,
     *targets: EffectToChange,
-    has_acted: bool,
+    was_executed: bool,
     evidence: str,
     result: bytes | None = None,
     approved_by: str | None = None,
@@ -240,7 +240,7 @@ def resolve_manually(
     automatically.
 
     Args:
-        has_acted: Whether the external API executed the call.
+        was_executed: Whether the external API executed the call.
         evidence: The basis of the decision, such as a bank statement or a support ticket.
         result: The result of a single call, if it is known.
         approved_by: The name of a second operator who approved the decision, if any. It must
@@ -258,11 +258,11 @@ def resolve_manually(
                 "decide",
                 "The decision needs evidence, such as a bank statement or a support ticket.",
             )
-        trigger = EffectTrigger.DECIDED_SUCCEEDED if has_acted else EffectTrigger.DECIDED_ABSENT
+        trigger = EffectTrigger.DECIDED_SUCCEEDED if was_executed else EffectTrigger.DECIDED_ABSENT
         to = _require_move(
             locked, trigger, "decide", "Only an unknown outcome can be resolved manually."
         )
-        _record_decisions(db, locked, to, evidence, has_acted=has_acted)
+        _record_decisions(db, locked, to, evidence, was_executed=was_executed)
         if to in TERMINAL:
             _end(db, action, locked, to, None, Certainty.MANUAL, result=result)
         else:
@@ -366,12 +366,12 @@ def _close_incidents(db: AppConnection, action: Action, locked: Locked) -> None:
 
 
 def _record_decisions(
-    db: AppConnection, locked: Locked, to: EffectState, evidence: str, *, has_acted: bool
+    db: AppConnection, locked: Locked, to: EffectState, evidence: str, *, was_executed: bool
 ) -> None:
     statement = insert(reconciliations).values(
         checked_at=db.now,
         method=Method.OPERATOR.value,
-        result="present" if has_acted else "absent",
+        result="present" if was_executed else "absent",
         finality="none",
         evidence_digest=hashlib.sha256(evidence.encode()).digest(),
         evidence=evidence[:2000],

@@ -759,7 +759,7 @@ class Subjects:
         }
         kind = _effect_kind(kind, effect, is_retrying=incident.get("state") == "retrying")
         if kind == "no_key":
-            words = dict(_missing_key_words(incident))
+            words = dict(_missing_key_values(incident))
         if incident.get("state") == "open" or kind == "unknown_outcome":
             words["actions"] = actions_of(effect, self._now_us)
             words["next"] = _describe_next(effect, self._now_us)
@@ -795,11 +795,11 @@ class Subjects:
         if effect.reason in _RESTORE_REASONS or kind in ("lost_retry", "unknown_after_restore"):
             words["failover"] = self._advise_on_failover()
         if kind in ("rejected_repeat", "unknown_outcome"):
-            words |= self._explain_refused_repeat(kind, effect)
+            words |= self._explain_rejected_retry(kind, effect)
         return SubjectInfo(kind, self.about(effect), words, error, request_rows)
 
-    def _explain_refused_repeat(self, kind: str, effect: EffectView) -> dict[str, str]:
-        """Return the words that say what preceded a refused retry, and which declaration makes it final."""
+    def _explain_rejected_retry(self, kind: str, effect: EffectView) -> dict[str, str]:
+        """Return template values for the attempt before a rejected retry, and the option that makes it final."""
         first = self._attempts.get((effect.effect_id, effect.first_unknown_attempt))
         last = self._attempts.get((effect.effect_id, effect.attempt_no))
         if first is None or last is None:
@@ -835,7 +835,9 @@ class Subjects:
 
     def _describe_task(self, kind: str, incident: IncidentRow, row: Row[Any]) -> SubjectInfo:
         if kind == "no_key":
-            return SubjectInfo(kind, row.subject or unscoped(row.key), _missing_key_words(incident))
+            return SubjectInfo(
+                kind, row.subject or unscoped(row.key), _missing_key_values(incident)
+            )
         error = _error_json(row.last_error, row.error_location)
         if kind in (OVERDUE, HELD_BACK):  # the description names the worker
             error = _error_json(incident["description"].partition(": ")[2])
@@ -945,7 +947,7 @@ def _describe_next(effect: EffectView, now_us: int) -> str:
     return " A retry uses a new idempotency key." if is_rejected else " Fix the cause, then retry."
 
 
-def _missing_key_words(incident: IncidentRow) -> Mapping[str, Any]:
+def _missing_key_values(incident: IncidentRow) -> Mapping[str, Any]:
     explanation = incident["description"]
     return {
         "detail": explanation[:1].upper() + explanation[1:],

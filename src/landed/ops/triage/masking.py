@@ -53,7 +53,7 @@ def _walk(values: list[object]) -> Iterator[str]:
 
 
 def _words(text: str) -> list[str]:
-    """Return a text's words without case or accents, as a slug has them."""
+    """Return a string's words without case or accents, as a slug has them."""
     letters = unicodedata.normalize("NFKD", text.casefold())
     return _WORD.findall("".join(filterfalse(unicodedata.combining, letters)))
 

@@ -202,7 +202,7 @@ def decide(
             )
             counts |= start.to_json()
             after["rest"] = msgspec.to_builtins(
-                _Rest(decision.action, rows[0]["subject_kind"], scope.until_us, start)
+                _RemainingSubjects(decision.action, rows[0]["subject_kind"], scope.until_us, start)
             )
         current = _format_after_resolution(IncidentList(db, external), id, entry, request)
         # Errors and details may quote a payload, and the audit log is not encrypted.
@@ -231,7 +231,7 @@ def _check_request(request: ResolutionRequest, entry: Json) -> Json:
     return option
 
 
-class _Rest(msgspec.Struct, frozen=True):
+class _RemainingSubjects(msgspec.Struct, frozen=True):
     """The part of a resolution's audit record that describes the subjects beyond its first page."""
 
     verb: str
@@ -250,7 +250,7 @@ class PagedResolution:
         record = find(conn, _action_id(actor, key))
         assert record is not None, "audit records are never deleted"
         after = json.loads(record["after"])
-        rest = msgspec.convert(after["rest"], _Rest)
+        rest = msgspec.convert(after["rest"], _RemainingSubjects)
         self._id = record["subject"].removeprefix(VERB)
         self._entry = after["entry"] | json.loads(record["before"])
         self._request = ResolutionRequest(
@@ -627,7 +627,7 @@ class _Resolver:
                 db,
                 self._action.for_item(f"{targets[0].effect_id}/decide"),
                 *targets,
-                has_acted=verb == "mark-succeeded",
+                was_executed=verb == "mark-succeeded",
                 evidence=self._action.reason,
                 result=self._result,
                 approved_by=self._approver,

@@ -29,7 +29,7 @@ class WorkerSettings:
     """Consecutive failures before the circuit breaker pauses calls to a host."""
     breaker_s: float = 1.0
     breaker_max_s: float = 30.0
-    breaker_costly_max_s: float = 600.0
+    breaker_review_max_s: float = 600.0
     """The longest pause while each failed call needs an operator."""
     sweep_every_s: float = 3600.0
     gauge_every_s: float = 15.0

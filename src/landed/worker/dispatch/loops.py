@@ -39,7 +39,7 @@ Notify = Callable[[], None]
 """Reports that there may be new work. Thread-safe, and neither blocks nor raises."""
 
 
-def notify_nobody() -> None:
+def notify_noop() -> None:
     """Do nothing. Use this function as the wake-up callback when there is no worker to wake."""
 
 
@@ -56,7 +56,7 @@ class Wakeup:
         notify_remote: Wakes the workers of other processes.
     """
 
-    def __init__(self, notify_remote: Notify = notify_nobody) -> None:
+    def __init__(self, notify_remote: Notify = notify_noop) -> None:
         self._notify_remote = notify_remote
         self._lock = threading.Lock()
         self._subscribers: tuple[_Subscriber, ...] = ()
@@ -305,7 +305,7 @@ async def run_loop(
     worker_run: WorkerRun,
     *,
     on_event: EventCallback,
-    on_work: Notify = notify_nobody,
+    on_work: Notify = notify_noop,
     trigger: LoopTrigger | None = None,
 ) -> None:
     """Call ``loop.run_once`` repeatedly until the worker stops.

@@ -16,7 +16,7 @@ from sqlalchemy import Engine
 from landed._internal.process import on_thread
 from landed.db.engines import is_pool_half_used, pool_limit
 from landed.worker.dispatch.cpu_usage import MEASURE_S, CpuUsage
-from landed.worker.dispatch.loops import Notify, notify_nobody
+from landed.worker.dispatch.loops import Notify, notify_noop
 from landed.worker.store.incidents import OUTAGE_S
 
 R = TypeVar("R")
@@ -35,13 +35,13 @@ RECHECK_S: Final = 5.0
 """How often a worker checks whether the work that its overdue threads hold back is still waiting."""
 STUCK_S: Final = 60.0
 """A thread that is overdue for this long is not expected to end."""
-_PATIENCE_TIMEOUTS: Final = 8
+_TIMEOUTS_BEFORE_INCIDENT: Final = 8
 _POLL_S: Final = 0.05
 
 
 def needs_incident(limited_s: float, timeout_s: float) -> bool:
     """Return whether a limit has lasted too long for an outage that ends by itself."""
-    return limited_s >= min(OUTAGE_S, _PATIENCE_TIMEOUTS * timeout_s)
+    return limited_s >= min(OUTAGE_S, _TIMEOUTS_BEFORE_INCIDENT * timeout_s)
 
 
 class ThreadLimitError(Exception):
@@ -94,7 +94,7 @@ class OverdueThreads:
     measured, and after it has ended, wherever its result is set.
     """
 
-    def __init__(self, on_change: Notify = notify_nobody) -> None:
+    def __init__(self, on_change: Notify = notify_noop) -> None:
         self._on_change = on_change
         self._threads: dict[_Result, _Thread] = {}
         """Oldest first."""

@@ -22,7 +22,7 @@ from landed.db import lineage, switchovers
 from landed.db.connection import AppConnection, insert_into
 from landed.db.database import Database
 from landed.db.key_values import read_installation_id
-from landed.db.lineage import DatabaseIdentity, Restore, Sighting
+from landed.db.lineage import DatabaseIdentity, LineageState, Restore
 from landed.db.statements import FLAG, StatementParts
 from landed.db.switchovers import Announcement, Promotion
 from landed.db.tables import effects, finished_tasks, functions, markers, receipts, tasks
@@ -60,8 +60,8 @@ _LOG: Final = logging.getLogger("landed")
 class CheckResult(NamedTuple):
     """The result of ``check_for_restore``."""
 
-    sighting: Sighting
-    """Pass it to ``lineage.remember_sighting`` once the transaction has committed."""
+    state: LineageState
+    """Pass it to ``lineage.cache_state`` once the transaction has committed."""
     is_new_restore: bool
 
 
@@ -97,22 +97,22 @@ def check_for_restore(
         is_marking: Whether to advance the counter, which shows that effects may follow.
         needs_timeline: Whether to try again to read a timeline that PostgreSQL has denied.
     """
-    in_memory = lineage.last_sighting(db.context)
+    in_memory = lineage.get_cached_state(db.context)
     row = lock_row(db)
     now_us = db.now_us()
     stored = msgspec.json.decode(row.identity, type=DatabaseIdentity)
     identity = lineage.read_identity(db.conn, stored, needs_timeline=needs_timeline)
     sidecar = lineage.sidecar_of(db.conn)
     in_file = None if sidecar is None else lineage.read_sidecar(sidecar)
-    # A restore that was recorded after a sighting already accounts for it.
-    witnesses = [
-        witness
-        for witness in (in_memory, in_file)
-        if witness
-        and witness.installation == read_installation_id(db)
-        and witness.at >= row.restored_at
+    # A restore that was recorded after a state was observed already accounts for that state.
+    observed_states = [
+        observed
+        for observed in (in_memory, in_file)
+        if observed
+        and observed.installation == read_installation_id(db)
+        and observed.at >= row.restored_at
     ]
-    ahead_us = [witness.at for witness in witnesses if witness.marks > row.marks]
+    ahead_us = [observed.at for observed in observed_states if observed.marks > row.marks]
     announcement = switchovers.read_announcement(db.conn) if row.is_paused else None
     loss = None
     if is_detecting:
@@ -121,7 +121,11 @@ def check_for_restore(
         if promotion and _is_declared_lossless(promotion, announcement, identity, now_us):
             switchovers.add_promotion(db.conn, promotion, now_us)
             loss = None
-        if loss is None and in_memory in witnesses and in_memory.timeline != identity.timeline:
+        if (
+            loss is None
+            and in_memory in observed_states
+            and in_memory.timeline != identity.timeline
+        ):
             loss = _find_lossy_promotion(db.conn, in_memory, now_us)
         if loss is None and ahead_us:
             loss = _Loss("The database is older than it was at an earlier check")
@@ -129,7 +133,9 @@ def check_for_restore(
             loss = _find_copy(db.conn, sidecar)
     if loss is not None and _has_work(db.conn, until_us=max(ahead_us, default=None)):
         seen_us = [
-            witness.at for witness in witnesses if witness is in_memory or witness.marks > row.marks
+            observed.at
+            for observed in observed_states
+            if observed is in_memory or observed.marks > row.marks
         ]
         _record_restore(db, row, loss, now_us, max(seen_us, default=None))
     else:
@@ -143,14 +149,14 @@ def check_for_restore(
     if identity != stored:
         values["identity"] = msgspec.json.encode(identity).decode()
     # The counter never goes back, so that a later backup of the lost history is behind it too.
-    marks = max([row.marks, *(witness.marks for witness in witnesses)])
+    marks = max([row.marks, *(observed.marks for observed in observed_states)])
     if is_marking:
         values |= {"marks": marks + 1, "marked_at": now_us}
     elif marks != row.marks:
         values["marks"] = marks
     if values:
         db.conn.execute(update(lineage_row).values(values))
-    sighting = Sighting(
+    state = LineageState(
         installation=read_installation_id(db),
         at=now_us,
         marks=marks + 1 if is_marking else marks,
@@ -162,8 +168,8 @@ def check_for_restore(
     )
     if loss is None and sidecar and in_file is None:
         # Otherwise a crash right after the commit would look like a copied file.
-        lineage.remember_sighting(db.context, msgspec.structs.replace(sighting, marks=row.marks))
-    return CheckResult(sighting, is_new_restore=loss is not None)
+        lineage.cache_state(db.context, msgspec.structs.replace(state, marks=row.marks))
+    return CheckResult(state, is_new_restore=loss is not None)
 
 
 def check_at_startup(db: AppConnection, *, is_detecting: bool) -> None:
@@ -172,8 +178,8 @@ def check_at_startup(db: AppConnection, *, is_detecting: bool) -> None:
     result = check_for_restore(db, is_detecting=is_detecting)
     if result.is_new_restore:
         return
-    lineage.remember_sighting(db.context, msgspec.structs.replace(result.sighting, sidecar=None))
-    if lineage.has_pending(result.sighting.restores):
+    lineage.cache_state(db.context, msgspec.structs.replace(result.state, sidecar=None))
+    if lineage.has_pending(result.state.restores):
         _LOG.error("The database was restored from a backup. %s", _FIX)
 
 
@@ -226,10 +232,10 @@ def _is_declared_lossless(
     return is_announced or environment_flag("LANDED_LOSSLESS_FAILOVER")
 
 
-def _find_lossy_promotion(conn: Connection, witness: Sighting, now_us: int) -> _Loss | None:
+def _find_lossy_promotion(conn: Connection, observed: LineageState, now_us: int) -> _Loss | None:
     """Overrule a promotion that another process has accepted, if this one saw a later commit."""
     for promotion in switchovers.read_promotions(conn, now_us):
-        if promotion.old_timeline == witness.timeline and promotion.marks < witness.marks:
+        if promotion.old_timeline == observed.timeline and promotion.marks < observed.marks:
             return _Loss("The promoted standby lacks a commit that this process saw", promotion)
     return None
 
@@ -245,7 +251,7 @@ def _find_copy(conn: Connection, sidecar: str) -> _Loss | None:
 def _has_work(conn: Connection, *, until_us: int | None) -> bool:
     """Return whether the database had held an event, job or effect by ``until_us``, or by now.
 
-    Rows that are newer than the last sighting of the old database are not from a backup. A test
+    Rows that are newer than the last check of the old database are not from a backup. A test
     enqueues such rows after it has emptied the database.
     """
     times = (
@@ -412,18 +418,18 @@ class RestoreWatcher(ConditionalLoop):
 
         def parameter(name: str) -> Any:
             def value() -> Any:
-                return lineage.seen_values(lineage.last_sighting(self._database.context))[name]
+                return lineage.seen_values(lineage.get_cached_state(self._database.context))[name]
 
             return bindparam(name, callable_=value, type_=lineage.SEEN_TYPES[name])
 
         parameters = {name: parameter(name) for name in lineage.SEEN_TYPES}
         context = self._database.context
         was_paused = bindparam(
-            "was_paused", callable_=lambda: lineage.last_sighting(context).is_paused, type_=FLAG
+            "was_paused", callable_=lambda: lineage.get_cached_state(context).is_paused, type_=FLAG
         )
         is_announced = bindparam(
             "is_announced",
-            callable_=lambda: lineage.last_sighting(context).awaits_switchover,
+            callable_=lambda: lineage.get_cached_state(context).awaits_switchover,
             type_=FLAG,
         )
         has_changed = lineage.has_changed(
@@ -434,12 +440,12 @@ class RestoreWatcher(ConditionalLoop):
     async def run_once(self) -> int:
         """Check the database. Return 1 if its restores or its pause have changed, and otherwise 0."""
         context = self._database.context
-        previous = lineage.last_sighting(context)
+        previous = lineage.get_cached_state(context)
         result = await self._database.transact(
             lambda db: check_for_restore(db, is_detecting=self._is_detecting, is_marking=True)
         )
-        lineage.remember_sighting(context, result.sighting)
-        current = result.sighting
+        lineage.cache_state(context, result.state)
+        current = result.state
         if current.awaits_switchover != previous.awaits_switchover:
             _LOG.warning(
                 "The pause of effects for a switchover has %s.",

@@ -377,10 +377,10 @@ class RateLimit:
             self._database.context.new_id(), wanted_calls, is_queuing=False
         )
 
-    async def wait_for_call(self, *, patience: int = 1) -> Permit:
+    async def wait_for_call(self, *, deadline_factor: int = 1) -> Permit:
         """Return a permit for one call as soon as the limit allows it, ahead of ``take``.
 
-        The deadline is ``patience`` times 30 seconds or two windows, whichever is longer. The first call
+        The deadline is ``deadline_factor`` times 30 seconds or two windows, whichever is longer. The first call
         in the line needs one window, so a low limit does not make every call give up.
 
         Raises:
@@ -388,7 +388,7 @@ class RateLimit:
         """
         grant_id = self._database.context.new_id()
         now_ms = self._database.monotonic_ms
-        until_ms = now_ms() + patience * max(_WAIT_MAX_S, 2 * self._window_us / _US) * 1000
+        until_ms = now_ms() + deadline_factor * max(_WAIT_MAX_S, 2 * self._window_us / _US) * 1000
         while True:
             permit = await self._request_grant(grant_id, 1, is_queuing=True)
             if not permit.wait_s:

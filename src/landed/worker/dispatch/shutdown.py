@@ -8,7 +8,7 @@ from typing import Generic, TypeVar
 
 from landed.db.database import Database
 from landed.worker.dispatch.loops import Grace
-from landed.worker.store.claims import Claim, excuse_expiry
+from landed.worker.store.claims import Claim, mark_expiry_expected
 
 T = TypeVar("T")
 
@@ -41,5 +41,5 @@ class ShutdownPolicy(Generic[T]):
 
     async def record_cut_off(self, item: T) -> None:
         """Store that a shutdown has cancelled an item. By default, its lease only expires."""
-        excuse = partial(excuse_expiry, claims=self._claims_of(item))
-        await self._database.transact(excuse, needs_transaction=False)
+        mark = partial(mark_expiry_expected, claims=self._claims_of(item))
+        await self._database.transact(mark, needs_transaction=False)

@@ -19,7 +19,7 @@ RECEIPTS: Final = "receipts"
 @dataclass(eq=False)
 class _Round:
     name: str
-    is_excused: Callable[[], bool]
+    is_exempt: Callable[[], bool]
     started_s: float
 
 
@@ -44,16 +44,16 @@ class Progress:
         self._rounds: set[_Round] = set()
         self._watched: dict[Callable[[], float], str] = {}
 
-    def start(self, name: str, is_excused: Callable[[], bool] = lambda: False) -> _Round:
-        """Record the start of a round. While ``is_excused()`` is true, its time does not count."""
-        round_ = _Round(name, is_excused, time.monotonic())
+    def start(self, name: str, is_exempt: Callable[[], bool] = lambda: False) -> _Round:
+        """Record the start of a round. While ``is_exempt()`` is true, its time does not count."""
+        round_ = _Round(name, is_exempt, time.monotonic())
         self._rounds.add(round_)
         return round_
 
     @contextmanager
-    def round(self, name: str, is_excused: Callable[[], bool] = lambda: False) -> Iterator[None]:
+    def round(self, name: str, is_exempt: Callable[[], bool] = lambda: False) -> Iterator[None]:
         """Record a round of the loop ``name`` for the duration of the block."""
-        round_ = self.start(name, is_excused)
+        round_ = self.start(name, is_exempt)
         token = _ROUND.set(round_)
         try:
             yield
@@ -79,7 +79,7 @@ class Progress:
         now_s = time.monotonic()
         rounds = self._rounds.copy()
         for round_ in rounds:
-            if round_.is_excused():
+            if round_.is_exempt():
                 round_.started_s = max(round_.started_s, now_s)
         starts = [(round_.name, round_.started_s) for round_ in rounds]
         starts += [(name, read_since_s()) for read_since_s, name in self._watched.copy().items()]

@@ -112,10 +112,12 @@ class TenantTurns:
             if served_in_order and planned[-1] not in served:
                 self._last_tenant[function] = served_in_order[-1]
             if function in request.tenants_only:
-                asked = request.tenants[function]
-                unasked = [tenant for tenant in self._busy.get(function, ()) if tenant not in asked]
-                busy = [tenant for tenant in asked if tenant in served]
-                self._busy[function] = (busy + unasked)[:_PROBES]
+                requested = request.tenants[function]
+                omitted = [
+                    tenant for tenant in self._busy.get(function, ()) if tenant not in requested
+                ]
+                busy = [tenant for tenant in requested if tenant in served]
+                self._busy[function] = (busy + omitted)[:_PROBES]
         places: Counter[tuple[str, str | None]] = Counter()
 
         def next_place(claim: Claim) -> int:

@@ -21,7 +21,7 @@ from landed.db.connection import (
     AppConnection,
 )
 from landed.db.database import Database
-from landed.db.lineage import is_sending_blocked, last_sighting
+from landed.db.lineage import get_cached_state, is_sending_blocked
 from landed.db.tables import meta
 from landed.worker.definitions.registry import CronSchedule, Registry
 from landed.worker.jobs import enqueue_tick
@@ -78,7 +78,7 @@ class Scheduler:
     async def run_once(self) -> int:
         """Enqueue the runs of cron jobs that are due, and return their number."""
         count = 0
-        restores = last_sighting(self._database.context).restores
+        restores = get_cached_state(self._database.context).restores
         if restores != self._restores:
             self._restores = restores
             self._progress.clear()  # the restored database lacks the ticks since its backup

@@ -87,7 +87,7 @@ class HandlingSettings:
     """The length of a lease."""
     backoff_us: int = 1_000_000
     backoff_max_us: int = 600_000_000
-    patience_us: int = 3 * 86_400_000_000
+    retry_after_incident_us: int = 3 * 86_400_000_000
     """How long a task without ``retries=`` is still retried after its incident has opened."""
 
     def timeout_of(self, handler: Handler) -> float:
@@ -252,7 +252,7 @@ class FailureRecorder:
 
         def write(db: AppConnection) -> None:
             if claims.lock_if_held(db.conn, task.claim):
-                tasks.step_aside(db.conn, task.row.task_id)
+                tasks.release_order_key(db.conn, task.row.task_id)
                 incident = _build_incident(task, incidents.OVERDUE, TaskFailure(error, None, cause))
                 incidents.open_incident(db, incident)
 
@@ -265,13 +265,13 @@ class FailureRecorder:
         db: AppConnection,
         task: LoadedTask,
         *,
-        is_lasting: bool,
+        is_persistent: bool,
         delay_s: float = 0,
         previous_id: UUID | None = None,
     ) -> None:
         """Put back a task that overdue threads keep from starting, without counting an attempt.
 
-        Only a repeat at a lasting limit opens an incident, because another worker may run the task. It is
+        Only a repeat at a persistent limit opens an incident, because another worker may run the task. It is
         also a repeat if the task ``previous_id``, which was held back before, has not run since.
         """
         task_id = task.row.task_id
@@ -287,7 +287,7 @@ class FailureRecorder:
         claims.release(db.conn, [task.claim])
         # Replacing that incident would restart the time after which retries end.
         is_reported = incidents.is_open(db.conn, kind=STILL_FAILING, subject_id=str(task_id))
-        if is_lasting and is_repeat and not is_reported:
+        if is_persistent and is_repeat and not is_reported:
             cause = incidents.cause_digest(incidents.HELD_BACK, task.handler.function_name)
             failure = TaskFailure(f"{_HELD_BACK} in the worker {self._owner}.", None, cause)
             incidents.open_incident(db, _build_incident(task, incidents.HELD_BACK, failure))
@@ -415,7 +415,7 @@ class FailureRecorder:
                 incidents.close_crashes(db, task.claim)
             if (
                 needs_incident
-                and incidents.age_us(db, task_id, STILL_FAILING) >= settings.patience_us
+                and incidents.age_us(db, task_id, STILL_FAILING) >= settings.retry_after_incident_us
             ):
                 outcome = _POISON
                 self._write_parked(task, _POISON, failure, db)

@@ -99,8 +99,8 @@ class OverdueCalls:
             self._held_back_since_s = now_s
             self._on_event("worker.held_back", {"function": function, "threads": count})
         self._held_back_until_s = now_s + 3 * RECHECK_S
-        is_lasting = needs_incident(limited_s, self._settings.timeout_of(task.handler))
-        record = partial(self._failures.record_held_back, task=task, is_lasting=is_lasting)
+        is_persistent = needs_incident(limited_s, self._settings.timeout_of(task.handler))
+        record = partial(self._failures.record_held_back, task=task, is_persistent=is_persistent)
         tenant = task.row.tenant
         if self._threads.is_function_limited(function):
             self._slots.leave_to_others(task.handler)

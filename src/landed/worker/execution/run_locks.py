@@ -68,7 +68,7 @@ class RunLock:
         if database.is_shared_connection or not database.is_postgres:
             self._acquired.set_result(None)
         if not database.is_shared_connection:
-            keep_alive = self._keep_lock if database.is_postgres else self._keep_leases
+            keep_alive = self._keep_lock if database.is_postgres else self._renew_periodically
             threading.Thread(target=keep_alive, name="landed run lock", daemon=True).start()
 
     def join(self) -> bool:
@@ -130,7 +130,7 @@ class RunLock:
             while not is_released_within(_REFRESH_S):
                 execute(ping)
 
-    def _keep_leases(self) -> None:
+    def _renew_periodically(self) -> None:
         def renew(db: AppConnection) -> None:
             own_tasks = update(tasks).where(tasks.c.run_lock == self.id)
             db.conn.execute(own_tasks.values(lease_until=db.now + _LEASE_US))

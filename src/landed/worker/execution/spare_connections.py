@@ -55,7 +55,7 @@ class SpareConnections:
                 self._spares.append(spare)
         if self._spares and (self._returning is None or self._returning.done()):
             self._returning = asyncio.create_task(
-                self._keep_returning(), name="landed spares", context=contextvars.Context()
+                self._return_periodically(), name="landed spares", context=contextvars.Context()
             )
 
     def refill_pool(self) -> None:
@@ -73,7 +73,7 @@ class SpareConnections:
             await greenlet_spawn(self._return_older_than, 0)
             await self._returning
 
-    async def _keep_returning(self) -> None:
+    async def _return_periodically(self) -> None:
         while count := len(self._spares):
             await greenlet_spawn(self._return_older_than, _KEEP_S)
             await asyncio.sleep(_RECHECK_S if len(self._spares) < count else _CHECK_S)

@@ -453,10 +453,10 @@ def mark_started(db: AppConnection, claim: Claim, *, run_lock: int, lease_us: in
     return result.rowcount == 1
 
 
-def excuse_expiry(db: AppConnection, claims: Sequence[Claim]) -> None:
+def mark_expiry_expected(db: AppConnection, claims: Sequence[Claim]) -> None:
     """Keep the expiry of these leases from counting as a crash, because their worker is shutting down."""
     if claims:
-        _EXCUSE_EXPIRY.execute(db, **_lease_parameters(claims))
+        _MARK_EXPIRY_EXPECTED.execute(db, **_lease_parameters(claims))
 
 
 def is_running(db: AppConnection, task: TaskRow, *, is_atomic: bool, timeout_s: float) -> bool:
@@ -641,7 +641,9 @@ _START: Final = Prepared(
     lease_us=NUMBER,
 )
 # The claim that follows the expiry adds 1.
-_EXCUSE_EXPIRY: Final = Prepared(lambda parts: _update_unlocked(parts).values(expired_leases=-1))
+_MARK_EXPIRY_EXPECTED: Final = Prepared(
+    lambda parts: _update_unlocked(parts).values(expired_leases=-1)
+)
 _FINISH: Final = Prepared(lambda parts: delete(tasks).where(_is_held(parts)))
 _RELEASE: Final = Prepared(
     lambda parts: update(tasks).where(_is_held(parts)).values(claims=tasks.c.claims - 1, **NO_LEASE)

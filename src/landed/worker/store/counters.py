@@ -17,7 +17,7 @@ from weakref import WeakSet
 from sqlalchemy import Connection, delete, func, select
 
 from landed._internal.errors import StorageError
-from landed._internal.process import is_loading_in_uwsgi, notice_fork, on_fork
+from landed._internal.process import detect_fork, is_loading_in_uwsgi, on_fork
 from landed.db.connection import AppConnection, insert_into
 from landed.db.database import Database
 from landed.db.tables import stats
@@ -122,7 +122,7 @@ class ProcessCounters:
     def _add(self, key: CountKey, duration_us: int) -> None:
         if not self.is_enabled() or is_loading_in_uwsgi():
             return
-        notice_fork()
+        detect_fork()
         with self._lock:
             _accumulate(self._counts, key, 1, duration_us)
             if self._thread is None:
@@ -134,7 +134,7 @@ class ProcessCounters:
 
     def close(self) -> None:
         """Write the remaining counts, waiting two seconds at most. Counting may continue afterwards."""
-        notice_fork()
+        detect_fork()
         with self._lock:
             thread = self._thread
             self._closing.set()

@@ -54,10 +54,11 @@ class CallMark(msgspec.Struct, frozen=True):
     """The evidence that a call of a projection has begun and not ended. See ``aggregates/crash_guard.py``."""
 
     id: UUID | None
-    """None once the death in this call has been counted."""
+    """None once the crash in this call has been counted."""
     about: str
     """The event, as an incident names it."""
     deaths: int
+    """The number of crashes. The name is part of the stored JSON."""
 
 
 class _MarkedState(msgspec.Struct):
@@ -278,7 +279,7 @@ def replace_mark(db: AppConnection, cursor: ProjectionCursor, mark: CallMark) ->
 
 
 def remove_mark(db: AppConnection, cursor: ProjectionCursor) -> None:
-    """Remove a cursor's mark and its count of deaths, unless another process has replaced it."""
+    """Remove a cursor's mark and its count of crashes, unless another process has replaced it."""
     if cursor.mark is not None and lock_if_unchanged(db, cursor, waits=True):
         _update(db, cursor, {"state": msgspec.json.encode(cursor.state).decode()})
 

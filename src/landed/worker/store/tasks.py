@@ -473,7 +473,7 @@ def _build_followers(parts: StatementParts) -> Select[Any]:
 _FOLLOWERS: Final = Prepared(_build_followers)
 
 
-def step_aside(conn: Connection, task_id: UUID) -> None:
+def release_order_key(conn: Connection, task_id: UUID) -> None:
     """Let the later webhooks about a task's object start. A task in a strict order keeps its place.
 
     This does not wait for the task to end.
@@ -484,8 +484,8 @@ def step_aside(conn: Connection, task_id: UUID) -> None:
     )
 
 
-def step_all_aside(conn: Connection, task_ids: Collection[UUID]) -> int:
-    """Apply ``step_aside`` to those of the tasks that no worker has claimed, and return their number."""
+def release_order_keys(conn: Connection, task_ids: Collection[UUID]) -> int:
+    """Apply ``release_order_key`` to those of the tasks that no worker has claimed, and return their number."""
     waiting = select(tasks.c.task_id).where(
         tasks.c.task_id.in_(task_ids),
         tasks.c.order_key.concat("").is_not(
@@ -630,7 +630,7 @@ def record_failure(
     ``where`` is the error's location in the application's code. Pass ``attempts=0`` if the task did
     not run. Return whether the task is still queued.
 
-    The task steps aside (see ``step_aside``). Pass ``keeps_place`` if it was only interrupted, and runs
+    Later tasks may then start (see ``release_order_key``). Pass ``keeps_place`` if it was only interrupted, and runs
     again at once.
     """
     values = {"attempts": tasks.c.attempts + attempts, **_error_values(error, where)}

@@ -62,7 +62,7 @@ class LogLoader:
         self._connection.close()
         if isinstance(error, psycopg.Error):
             raise storage_error(
-                error, self._phase, doing=f"copying to {self._dsn.label}"
+                error, self._phase, operation=f"copying to {self._dsn.label}"
             ) from error
 
     def _begin(self) -> None:

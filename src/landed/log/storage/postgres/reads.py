@@ -459,7 +459,9 @@ class Readers:
                     or classify_error(error, TransactionPhase.WORKING).kind
                     is not FailureKind.NOT_SENT
                 ):
-                    raise storage_error(error, TransactionPhase.WORKING, doing="reading") from error
+                    raise storage_error(
+                        error, TransactionPhase.WORKING, operation="reading"
+                    ) from error
                 else:
                     has_reconnected = True
                 self._close_idle()

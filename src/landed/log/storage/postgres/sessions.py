@@ -391,7 +391,7 @@ def sync_identity(
                 )
             return CheckedServer(identity, _read_token(connection), *server)
     except psycopg.Error as error:
-        raise storage_error(error, TransactionPhase.WORKING, doing="opening the log") from error
+        raise storage_error(error, TransactionPhase.WORKING, operation="opening the log") from error
 
 
 def _read_token(connection: psycopg.Connection[Any]) -> str:

@@ -155,12 +155,12 @@ class _ForkGate:
     """A context manager for work that another thread's fork must wait for. Do not nest it."""
 
     def __init__(self) -> None:
-        self._entrance = threading.RLock()  # a signal handler may fork
+        self._entry_lock = threading.RLock()  # a signal handler may fork
         self._inside: list[None] = []
         """One item for each running block. Appending and popping are atomic."""
 
     def __enter__(self) -> None:
-        with self._entrance:
+        with self._entry_lock:
             self._inside.append(None)
 
     def __exit__(self, *_error: object) -> None:
@@ -168,14 +168,14 @@ class _ForkGate:
 
     def close(self) -> None:
         """Hold back new blocks, and wait for the running ones."""
-        self._entrance.acquire()
+        self._entry_lock.acquire()
         deadline_s = time.monotonic() + _FORK_WAIT_S
         while self._inside and time.monotonic() < deadline_s:
             block_thread(0.001)
 
     def open(self) -> None:
         """Let new blocks start."""
-        self._entrance.release()
+        self._entry_lock.release()
 
 
 class _Pools:
