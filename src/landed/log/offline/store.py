@@ -43,7 +43,6 @@ from landed.log.offline.schema import (
     QUEUED,
     SYNCED,
     QueueFile,
-    configure_connection,
     connect_file,
     entry_of,
     open_to_read,
@@ -282,13 +281,6 @@ class QueueStore(QueueFile):
         store._lock = lock
         store._files = OpenFiles(path, is_sole=True)
         return store
-
-    @classmethod
-    def over(cls, connection: sqlite3.Connection, *, clock: Clock, **options: Any) -> QueueStore:
-        """Create a queue store on an open SQLite connection, rolling back any open transaction."""
-        if connection.in_transaction:
-            connection.execute("ROLLBACK")
-        return cls(configure_connection(connection), clock=clock, **options)
 
     # --- saving -------------------------------------------------------------------------------
 
