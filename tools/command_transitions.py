@@ -17,7 +17,7 @@ HEAD = """\
 # Transitions of the safe write loop
 
 Generated from the `TRANSITIONS` table by `python -m tools.command_transitions --write`. Do not edit. `SafeLoop` follows
-this table and makes no decisions of its own. The rules are in docs/development/rules/commands.md.
+this table and makes no decisions of its own.
 
 **After a conflict, derive a new sequence. After an unknown outcome, reuse the sequence and refresh the version.**
 

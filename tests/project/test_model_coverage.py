@@ -6,6 +6,7 @@ import functools
 import inspect
 from collections import defaultdict
 from dataclasses import fields
+from pathlib import Path
 from typing import Any, get_args
 
 import pytest
@@ -16,7 +17,6 @@ from landed.effects.effect import Effect
 from landed.inbox.source import Source
 from landed.ops.triage.incident_text import PAST_TENSE
 from landed.ops.triage.task_actions import Verb
-from tests.project.test_rules import ROOT
 from tests.simulation.mutations.simulations import SHOP
 from tests.simulation.mutations.table import MUTATIONS
 from tests.simulation.shop import generator
@@ -24,6 +24,7 @@ from tests.simulation.shop.invariants import INVARIANTS
 from tests.simulation.shop.operator_actions import ACTIONS
 from tests.simulation.shop.scenario import Data, Deliver, Deploy, Enqueue
 
+ROOT = Path(__file__).parents[2]
 REGISTRATIONS: dict[str, Any] = {
     "app": Landed,
     "source": Landed.webhooks,

@@ -114,8 +114,7 @@ def adapt_docstring(_app: Sphinx, _what: str, _name: str, value: Any, *rest: Any
     elif inspect.isfunction(value) and value.__module__.startswith("httpx"):
         lines[:] = [f"Takes the same arguments as ``httpx.Client.{value.__name__}``."]
     for index, line in enumerate(lines):
-        linked = re.sub(r"`*\bdocs(/[\w/-]+)\.md`*", r":doc:`\1`", line)
-        lines[index] = re.sub(r"\bdocs/development/rules\b", ":doc:`/development/index`", linked)
+        lines[index] = re.sub(r"`*\bdocs(/[\w/-]+)\.md`*", r":doc:`\1`", line)
 
 
 def show_documented_bases(

@@ -2,6 +2,9 @@
 
 A transaction first moves the cursor, on the condition that no other process has, and then calls the
 application's functions. Any number of workers can therefore run a projection.
+
+The events of one command commit together, in the order of its aggregates, unless they belong to
+different tenants. The result does not depend on which commands share a transaction.
 """
 
 from __future__ import annotations

@@ -5,7 +5,7 @@ each release can switch threads. One blocking call of libpq sends ``BEGIN`` with
 GIL once. It prepares nothing, so it works behind a pooler. A deadline ends it by shutting its socket down.
 
 The shortcut bypasses SQLAlchemy and psycopg's cursors, so it is taken only if the application has customized
-neither (rule H231). Either way, a query is sent once, and SQLAlchemy handles its error (rule H232).
+neither. Either way, a query is sent once, and SQLAlchemy handles its error.
 """
 
 from __future__ import annotations

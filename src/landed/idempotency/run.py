@@ -1,4 +1,8 @@
-"""``landed.run``: a function whose key, writes and return value commit together."""
+"""``landed.run``: a function whose key, writes and return value commit together.
+
+The checks run in this order: deadline, tombstone, key, fence. So the retry of a completed request gets
+its value even after newer versions were applied.
+"""
 
 from __future__ import annotations
 

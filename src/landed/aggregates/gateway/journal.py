@@ -5,7 +5,8 @@ same write as those events. That write expects the version of the client's curso
 with one cursor, only one can commit. An entry without ids makes a rejection final.
 
 A lookup reads only the journal. It therefore needs no access to the aggregate, costs nothing for a long
-history, and still works after an erasure.
+history, and still works after an erasure. It precedes every check of an event, so that a committed
+event is never reported as rejected.
 """
 
 from __future__ import annotations

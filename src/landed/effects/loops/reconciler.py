@@ -1,7 +1,8 @@
 """Resolution of unknown outcomes, and recovery of abandoned attempts.
 
 The reconciler runs a lookup if there is one, and then the step that ``next_step`` gives. Only
-evidence resolves an unknown outcome. It never times out.
+evidence resolves an unknown outcome. Landed gives up by itself only at the deadline of an effect with
+``on_unknown="retry"``, or when a newer effect with a fence and ``latest_wins`` has succeeded.
 """
 
 from __future__ import annotations

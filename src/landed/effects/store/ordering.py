@@ -1,4 +1,7 @@
-"""The relations between effects with the same order key: who waits for whom, and who is outdated."""
+"""The relations between effects with the same order key: who waits for whom, and who is outdated.
+
+An effect that waits for an older one is not polled. The older one wakes it when it finishes.
+"""
 
 from __future__ import annotations
 

@@ -247,7 +247,7 @@ class FeedPage(NamedTuple):
 
 # --- Rejections: the attempt changed nothing ---
 # `key` identifies the rejected part. It is not transmitted, so it is None on a client.
-# A number is None, never 0, if the node did not report it.
+# A number is None, never 0, if the node did not report it, because 0 would change the retry action.
 
 
 @_distinct_type

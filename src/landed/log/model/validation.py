@@ -213,7 +213,10 @@ def _check_form(write: Write) -> Rejection | None:
 
 
 def _check_existence(part: Part, head: Head) -> Rejection | None:
-    """Reject a write to a missing or deleted aggregate unless it may be created."""
+    """Reject a write to a missing or deleted aggregate unless it may be created.
+
+    Permission to create does not require absence. Only the expected version 0 means "create only".
+    """
     if head.lifecycle is Lifecycle.LIVE:
         return None
     if not part.events:

@@ -2,6 +2,8 @@
 
 A claim only decides who runs a task next. ``finished_tasks`` decides whether it has run, and an effect's own
 row decides whether it may be sent.
+
+On PostgreSQL, leases and due times are compared with the server's clock, because workers' clocks may differ.
 """
 
 from __future__ import annotations
