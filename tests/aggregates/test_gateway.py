@@ -133,7 +133,7 @@ def verdict(result: dict[str, Any]) -> str | None:
 
 @pytest.fixture(autouse=True)
 def clock(monkeypatch) -> SimpleNamespace:
-    """The time of a request's steps. It stands still, so that a busy machine shortens no prefix."""
+    """Stop the clock that limits a request's steps, so that a busy machine commits as many events."""
     clock = SimpleNamespace(now_s=0.0, monotonic=lambda: clock.now_s)
     monkeypatch.setattr(admission, "time", clock)
     return clock
@@ -536,7 +536,7 @@ def measure_peak() -> Iterator[list[int]]:
 
 
 def test_a_request_commits_a_prefix(shop):
-    """The invalid event behind the prefix gets its verdict once it is reached."""
+    """An invalid event after the committed prefix gets its verdict in a later request."""
     sent = [*(event() for _ in range(201)), event(data={})]
     first = shop.send(*sent)
     assert (first["committed"], verdict(first)) == ([one["id"] for one in sent[:200]], None)
@@ -554,7 +554,7 @@ def test_a_device_sends_each_event_of_a_backlog_once(shop, queue):
 @CHECKS
 @pytest.mark.parametrize("slow", ["upcast", "check", "evolve"])
 def test_slow_code_shortens_the_prefix(open_shop, clock, slow, wrap):
-    """Each call takes over half of its step, which so ends after two. The verdict must wait too."""
+    """Each call takes over half of the time limit, so a step ends after two calls, before the verdict."""
     calls = []
 
     def spend_time(place: str, result: Any = None) -> Any:

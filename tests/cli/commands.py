@@ -1,4 +1,4 @@
-"""Every command, found by walking the tree."""
+"""Lists the commands of the CLI."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from typing import Any
 
 
 def commands(command: Any, path: tuple[str, ...] = ()) -> Iterator[tuple[tuple[str, ...], Any]]:
-    """Every command that does something, by its words."""
+    """Yield each leaf command with its path of names."""
     if not hasattr(command, "list_commands"):
         yield path, command
         return

@@ -20,7 +20,7 @@ def run(capsys, *arguments: str) -> tuple[int, str, str]:
 
 @pytest.fixture
 def scratch(monkeypatch):
-    """A command line of the test's own, run through the same cli."""
+    """Replace the CLI's commands with an empty Typer application, to which a test adds its own."""
     app = typer.Typer(rich_markup_mode=None)
     app.callback()(lambda: None)
 
@@ -62,7 +62,7 @@ def test_an_expected_cli_error_sets_its_exit_code_without_a_traceback(
 
 
 def test_importing_the_package_and_listing_commands_load_no_heavy_library():
-    """A command loads what it needs when it is called: a list must not wait for a database driver."""
+    """Commands import their libraries when they run, so that the help appears quickly."""
     heavy = (
         "asyncio fastapi httpx landed.log.client pydantic rich sqlalchemy sqlite3 starlette uvicorn"
     )

@@ -32,7 +32,7 @@ def test_every_command_shows_a_valid_example(path: tuple[str, ...]):
     _, _, example = (command.help or "").partition("Example: ")
     words = shlex.split(example.partition("\n\n")[0])
     assert words[: len(path) + 1] == ["landed", *path]
-    # It is parsed as it stands, and nothing is run.
+    # Parse the example without running it.
     context = command.make_context("landed", words[len(path) + 1 :], resilient_parsing=True)
     assert not context.args
     given = {word for word in words if word.startswith("--")}

@@ -29,7 +29,7 @@ def paid(event: ReceivedEvent, db: Session):
 
 @pytest.fixture
 def landed(tmp_path, monkeypatch, capsys):
-    """Run a command with ``--json``; returns its exit code and what it printed."""
+    """Run a command with ``--json``, and return its exit code and output."""
     monkeypatch.chdir(tmp_path)
     (tmp_path / "operated_app.py").write_text(APP % f"whsec_{base64.b64encode(SECRET).decode()}")
     monkeypatch.syspath_prepend(str(tmp_path))
@@ -47,7 +47,7 @@ def landed(tmp_path, monkeypatch, capsys):
 
 
 def stored(number: int, type_: str) -> str:
-    """One line of a file of deliveries: signed, as it once came."""
+    """Return a signed delivery, as one line of a backfill file."""
     event = {"specversion": "1.0", "id": f"e{number}", "source": "/shop", "type": type_}
     body = json.dumps({**event, "datacontenttype": "application/json", "data": {}})
     stamp = str(SystemClock().wall_ms() // 1000)
@@ -64,7 +64,7 @@ def stored(number: int, type_: str) -> str:
 def test_an_operator_can_run_a_replay_and_resolve_its_quarantined_events_from_the_cli(
     landed, tmp_path, monkeypatch
 ):
-    """Operators' commands share their options and their way to print: one that breaks breaks all."""
+    """The operator commands share their options and output code, so this covers the others too."""
     (tmp_path / "old.jsonl").write_text(
         "\n".join([stored(1, "paid"), stored(2, "unheard"), stored(3, "unheard")])
     )

@@ -30,9 +30,9 @@ def page_of(app: SampleApp) -> httpx.AsyncClient:
 
 
 async def over(page: httpx.AsyncClient, response: httpx.Response, *, by: str = "") -> Any:
-    """Return an event once none of its work is pending. On a busy machine, an action returns earlier.
+    """Poll an event until none of its work is pending, and return it.
 
-    ``by`` is the function that comes last. Between two of them nothing may be waiting either.
+    ``by`` names its last function, because an event can briefly look done between two functions.
     """
     event = response.json()
     while event["state"] == "waiting" or (

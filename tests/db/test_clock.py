@@ -10,7 +10,7 @@ T_MS = 1_700_000_000_000
 
 
 class Host:
-    """A host whose wall clock can be put anywhere."""
+    """A host whose wall clock a test can set."""
 
     def __init__(self) -> None:
         self.wall = T_MS

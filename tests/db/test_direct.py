@@ -1,4 +1,4 @@
-"""``BEGIN`` travels with Landed's first statement, and the application cannot tell."""
+"""``BEGIN`` is sent together with Landed's first statement, which the application does not notice."""
 
 from __future__ import annotations
 

@@ -54,7 +54,7 @@ def _keys() -> Iterator[None]:
 
 
 def declared(db: AppDb) -> SampleApp:
-    """An application that receives personal data in every possible place."""
+    """Return an application that receives personal data in every possible place."""
     shop = SampleApp(db, subject="customer/{customer}")
     shop.responses = lambda _request: httpx.Response(200, json={"receipt_for": PERSON})
 
@@ -85,7 +85,7 @@ def refund(id: str, **more: Any) -> dict[str, Any]:
 
 
 def stored(db: AppDb) -> dict[str, set[bytes]]:
-    """Everything that our tables hold, as it stands there, by table and column."""
+    """Return the raw values in Landed's tables, by table and column."""
     found: dict[str, set[bytes]] = {}
     with db.engine.connect() as conn:
         listed = (
@@ -170,7 +170,7 @@ async def test_a_missing_encryption_key_blocks_work_until_it_is_restored_and_rep
             run_keyed(shop.landed, order, "o", email=PERSON)
         with pytest.raises(KeyProblem, match="a different request"):
             run_keyed(shop.landed, order, "o", email="bob@example.org")
-        for cents in (None, 5):  # a repeat, and another content
+        for cents in (None, 5):  # a duplicate, and a conflicting payload
             event = refund("ch_1") if cents is None else refund("ch_1", cents=cents)
             assert await shop.deliver("charge.refunded", event, "evt_1") == 200
         with shop.sessions.begin() as db:

@@ -64,7 +64,7 @@ def test_processes_start_concurrently_at_any_isolation_level(empty_postgres, lev
 
 
 def start_concurrently(empty_url):
-    # On PostgreSQL they agree on the number of a lock, whatever the hashes of each are.
+    # On PostgreSQL, the processes must use the same advisory lock whatever their hash seeds are.
     is_postgres = empty_url.startswith("postgres")
     own = [{"PYTHONHASHSEED": str(seed)} if is_postgres else {} for seed in range(4)]
     processes = [
@@ -175,7 +175,7 @@ def test_without_auto_migrate_the_error_names_the_command_to_run(url, capsys):
     engine = create_engine(url)
     shop = Landed("shop", sessionmaker(engine), caller="anonymous", auto_migrate=False)
     calls = [partial(shop.run_sync, count, Key.shared("1"), Session(engine))]
-    if url.startswith("postgres"):  # beside a file of SQLite the log is a file, not a table
+    if url.startswith("postgres"):  # with SQLite, the log is a separate file
         store = Store(shop)
         card = store.aggregate("card", Card(), evolve_card)["x"]
         calls.append(partial(store.execute_sync, card, issue, 5, key=Key.shared("2")))

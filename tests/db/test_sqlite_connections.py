@@ -86,7 +86,7 @@ def conn(path: Path) -> Iterator[CancellableConnection]:
 
 
 def can_be_written(path: Path) -> bool:
-    """Whether the writer's place is free, and nothing of a cancelled transaction was kept."""
+    """Return whether the write lock is free, and the cancelled transaction stored nothing."""
     with closing(sqlite3.connect(path, timeout=0, isolation_level=None)) as other:
         try:
             other.execute("BEGIN IMMEDIATE")
@@ -100,7 +100,7 @@ def can_be_written(path: Path) -> bool:
 def test_cancelling_a_sqlite_connection_in_use_by_another_thread_never_crashes_the_process(
     tmp_path: Path,
 ):
-    """With ``plain`` in place of ``cancelled``, which is how it was done, the child dies of SIGSEGV."""
+    """With the argument ``plain`` instead of ``cancelled``, the child dies of SIGSEGV."""
     command = [sys.executable, "-c", _CHILD, str(tmp_path / "a.db"), "0.6", "cancelled"]
     child = forked.run(command, timeout=120)
     assert child.returncode == 0, (child.returncode, child.stderr)
@@ -110,7 +110,7 @@ def test_cancelling_a_sqlite_connection_in_use_by_another_thread_never_crashes_t
 def test_cancelling_during_an_uninterruptible_statement_rolls_back_when_the_statement_ends(
     conn: CancellableConnection, path: Path, monkeypatch: pytest.MonkeyPatch
 ):
-    """A function of the user's within a statement can hang, and no interrupt reaches it."""
+    """A user-defined SQL function can hang, and SQLite cannot interrupt it."""
     monkeypatch.setattr(cancellable, "CANCEL_S", 0.1)
     begun, release = threading.Event(), threading.Event()
 

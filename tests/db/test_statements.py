@@ -63,7 +63,7 @@ def budgets(is_postgres: bool) -> dict[str, tuple[int, int]]:
 
 
 class Counted:
-    """Runs the paths of one application and counts what each takes."""
+    """A counter of the statements in each code path of an application."""
 
     def __init__(self, db):
         self.db = db
@@ -265,7 +265,7 @@ _MANY = {
 
 
 def fill(db, rows, *, level="2", but=None):
-    """Terminal rows in every table that grows, and as many waiting rows of another queue."""
+    """Insert finished rows into every table that grows, and as many waiting rows for another queue."""
     if db.is_postgres:
         words = {
             "id": "lpad(to_hex(n), 32, '0')::uuid",
@@ -297,7 +297,7 @@ def fill(db, rows, *, level="2", but=None):
 
 
 def plans(db, work):
-    """The plans of every statement that a transaction runs."""
+    """Return the query plan of each statement that a transaction runs."""
     ran = []
 
     def note(_conn, _cursor, statement, parameters, *_rest):
@@ -323,7 +323,7 @@ _WALKS = re.compile(
     r"(?! USING INDEX)"
 )
 AGES_US = 10**17
-"""Longer than any row has been there."""
+"""An age that no row reaches."""
 _TIMED = {
     "claim": lambda app_context: (
         lambda conn: work_records.claim(app_context.on(conn), queue="handle", owner="w", limit=10)

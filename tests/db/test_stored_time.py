@@ -24,7 +24,7 @@ HOUR_MS = 3_600_000
 
 @dataclass
 class Host:
-    """The host of one life: its wall clock is off by so much, and stands still unless it passes."""
+    """A manual clock whose wall time is wrong by ``off_ms``."""
 
     off_ms: int = 0
     passed_ms: float = 0.0

@@ -87,7 +87,7 @@ async def test_enqueuing_works_with_every_async_driver_but_raises_in_autocommit_
 async def test_two_concurrent_transactions_that_enqueue_the_same_key_create_one_effect(
     app_db: AppDb, level: str
 ):
-    """The second meets the first one's row after its own snapshot was taken."""
+    """The second transaction conflicts with a row that was committed after its snapshot."""
     async with Shop(app_db) as shop:
         engine = create_engine(app_db.url, isolation_level=level)
         first, second = engine.connect(), engine.connect()
@@ -124,7 +124,7 @@ async def test_two_concurrent_transactions_that_enqueue_the_same_key_create_one_
 
 
 def wait_for_lock(db: AppDb) -> None:
-    """Until one transaction waits for another."""
+    """Wait until one transaction is blocked by another."""
     for _ in range(10_000):
         with db.engine.connect() as conn:
             if conn.exec_driver_sql("SELECT 1 FROM pg_locks WHERE NOT granted").first():

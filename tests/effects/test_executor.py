@@ -184,7 +184,7 @@ async def test_no_database_connection_is_held_while_an_effect_waits_for_its_resp
 @on_postgres
 @pytest.mark.parametrize("off_s", [600.0, -600.0])
 async def test_a_workers_clock_affects_neither_leases_nor_due_times(app_db, off_s):
-    """On PostgreSQL; on SQLite every worker is on one machine and shares its clock."""
+    """This needs PostgreSQL. With SQLite, all workers share one machine's clock."""
 
     wrong = ManualClock(int(SystemClock().wall_ms() + off_s * 1000))
     async with manual_worker.acme(app_db, clock=wrong) as acme:
@@ -203,7 +203,7 @@ async def test_a_workers_clock_affects_neither_leases_nor_due_times(app_db, off_
 async def test_crash_recovery_rechecks_that_an_attempt_is_overdue_before_abandoning_it(
     app_db, monkeypatch
 ):
-    """What it found overdue was resent meanwhile: the newer attempt is in time."""
+    """The effect was resent after recovery found it overdue, and the new attempt is not overdue."""
     async with manual_worker.acme(app_db, send=manual_worker.forever) as acme:
         effect_id = acme.enqueue("k1")
         app_db.call(work_records.begin_attempt, effect_id, acme.contract)

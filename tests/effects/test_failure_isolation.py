@@ -76,7 +76,7 @@ async def test_a_task_that_kills_its_worker_stops_after_its_retries(app_db, retr
 
     async with shop:
         shop.enqueue(resize, 7)
-        with app_db.engine.begin() as conn:  # what the killed workers have left
+        with app_db.engine.begin() as conn:  # the state that killed workers leave
             conn.execute(update(task_rows).values(expired_leases=crashes))
             conn.execute(text("UPDATE landed_tasks SET attempts = :n"), {"n": crashes - 1})
         await shop.work()
@@ -99,7 +99,7 @@ async def test_a_lookup_that_keeps_killing_its_worker_stops_and_opens_an_inciden
         await shop.work()
         assert await shop.incidents() == []
         lookups.clear()
-        with app_db.engine.begin() as conn:  # what the killed workers have left
+        with app_db.engine.begin() as conn:  # the state that killed workers leave
             conn.execute(update(task_rows).values(expired_leases=10))
         await shop.retry(2)
         (incident,) = await shop.incidents()

@@ -1,4 +1,4 @@
-"""What proves that a write was not executed, where credentials go, and what one host can do to the others."""
+"""Proof that a write was not executed, the scope of credentials, and the isolation of hosts."""
 
 import asyncio
 import socket

@@ -135,7 +135,7 @@ async def test_a_fenced_resend_waits_for_the_outcome_of_the_newer_write(app_db, 
 
 
 async def test_the_time_before_the_first_check_does_not_count(app_db):
-    """No worker may have run. Nor do the checks before an operator's retry count."""
+    """Workers may have been down until then. Checks before an operator's retry do not count either."""
     shop = Shop(app_db)
     charge = shop.effect()
     charge.lookup(find_nothing)

@@ -161,7 +161,7 @@ async def test_a_lookup_resolves_an_older_effect_once_a_newer_version_passed_the
 
 
 def _due_now(db) -> None:
-    """Let all waiting work be due, as time would."""
+    """Make all waiting work due."""
     db.transact(
         lambda conn: conn.execute(
             task_rows.update()

@@ -1,4 +1,4 @@
-"""A refusal that follows an unknown outcome, with and without ``checks_key_first``."""
+"""A rejection that follows an unknown outcome, with and without ``checks_key_first``."""
 
 import io
 import itertools
@@ -106,7 +106,7 @@ REACTIONS = {
 @pytest.mark.parametrize("is_declared", [True, False], ids=["declared", "default"])
 @pytest.mark.parametrize("client", ["api", "via", "api.key"])
 async def test_a_refused_repeat_is_final_only_with_proof(app_db, client, is_declared):
-    """Each reaction meets each status after a 503. The order's number is the status."""
+    """Try each way of handling a response with each status after a 503. The order number is the status."""
     shop = Shop(app_db, idempotency_ttl=DAY, checks_key_first=is_declared)
     script(shop, 503, "from the path")
     transport, options = shop.api.transport, {}
@@ -158,7 +158,7 @@ async def test_no_bare_vague_status_is_final(app_db):
 
 @pytest.mark.parametrize("part", ["json", "params"])
 async def test_the_refusal_of_a_changed_request_is_not_final(app_db, part):
-    """The provider may refuse it because it has executed the first one, as the IETF's draft says."""
+    """Under the IETF draft, the provider may reject it because it has executed the first request."""
     shop = Shop(app_db, **DECLARED)
     script(shop, None, 422)
 

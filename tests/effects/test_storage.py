@@ -120,9 +120,9 @@ def test_concurrent_transactions_that_enqueue_one_new_key_share_one_row(app_db):
 
 @on_postgres
 def test_the_check_for_a_newer_effect_version_waits_for_a_concurrently_starting_attempt(app_db):
-    """Without the lock it would not see the other's attempt, and both would be sent: the old one last.
+    """Without the lock, the check would miss the attempt, and the old version could be sent last.
 
-    On SQLite there is one writer, so no concurrent request is possible.
+    SQLite has only one writer, so the race needs PostgreSQL.
     """
     older, newer = (
         app_db.call(
@@ -160,7 +160,7 @@ def _wait_for_a_lock(db, *, unless=lambda: False) -> None:
                     " WHERE wait_event_type = 'Lock' AND datname = current_database()"
                 )
             ).one()
-            conn.rollback()  # a transaction sees only the sessions that were there at its first look
+            conn.rollback()  # a transaction caches the list of sessions at its first query
             if waits[0] or unless():
                 return
     raise AssertionError("no session waits for a lock")

@@ -278,7 +278,7 @@ def test_crash_recovery_with_a_stale_read_does_not_change_a_confirmed_effect(app
 
 
 def test_a_lookup_result_from_before_a_resend_does_not_change_the_effect(app_db):
-    """Same state, other attempt: an absence found before the resend proves nothing after it."""
+    """A "not found" from before the resend proves nothing about it, although the state is the same."""
     stale = app_db.call(work_records.unknown_effect, "k")
     end(app_db, begin(app_db, stale), Ambiguous("reset again"))
     before = now(app_db, stale)
@@ -329,7 +329,7 @@ async def test_a_late_success_that_races_with_a_new_attempt_is_not_lost(app_db, 
 
         def view_and_then(conn, wanted):
             found = view(conn, wanted)
-            if not begun:  # another worker, on another connection, right after the look
+            if not begun:  # another worker, on another connection, right after the read
                 begun.append(begin("w2"))
             return found
 

@@ -49,7 +49,7 @@ class World(NamedTuple):
 
     @property
     def own_rows(self):
-        """Those that were written in the request's own transaction."""
+        """The rows that were written in the request's own transaction."""
         return [row for row in self.rows if not row.startswith("outside")]
 
 

@@ -16,7 +16,7 @@ def write(db, what):
 
 
 class Shop:
-    """An application with a plain engine and a session dependency that closes without committing."""
+    """An application with a synchronous engine, whose session dependency does not commit."""
 
     def __init__(self, url, caller="anonymous", **engine_options):
         self.engine = create_engine(

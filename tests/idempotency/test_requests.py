@@ -90,7 +90,7 @@ class Counted:
 
 
 class Gate:
-    """Holds a route until the block ends, which begins when the route has started."""
+    """A context manager that waits for a route to start, and blocks the route until it exits."""
 
     def __init__(self):
         self._entered, self._opened = threading.Event(), threading.Event()

@@ -1,7 +1,7 @@
-"""Processes that receive and are killed: a server that forks a new one for every request.
+"""Webhook receivers in processes that are killed with SIGKILL.
 
-One request a line on standard input, one response a line on standard output. Forking from a process
-that only imported limits each start to a few milliseconds; SIGKILL keeps it real.
+A server reads one JSON request per line, and forks receivers for it. It has already imported the
+libraries, so each starts in a few milliseconds.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ from tests.support.process_output import kill_with_children, next_line
 
 @contextmanager
 def receivers() -> Iterator[Receivers]:
-    """A server that forks the receivers. It ends with the block."""
+    """Run the server that forks the receivers, within the block."""
     process = forked.Popen(
         [sys.executable, "-m", "tests.inbox.killed_receiver"],
         stdin=subprocess.PIPE,
@@ -115,7 +115,7 @@ async def _live(request: Mapping[str, Any], writer: int) -> None:
 
     db = AppDb("", request["url"], AppContext(APP_NAME, DIGEST_KEY), None)  # type: ignore[arg-type]
     async with open_endpoint(db, cloudevents(), on_event=on_event) as endpoint:
-        # What opens and beats is not what is killed here.
+        # Keep startup and maintenance statements from counting toward the kill point.
         endpoint.receiver.verifier()
         endpoint.receiver._start_maintenance = lambda: None  # type: ignore[method-assign]
         _arm(endpoint.runtime.engine, kill)

@@ -36,7 +36,7 @@ def raising(error: BaseException):
     return fail
 
 
-# --- Once, together ------------------------------------------------------------------------------
+# --- One commit for the handler and its completion
 
 
 async def test_a_handlers_writes_effects_and_completion_commit_together(app_db):

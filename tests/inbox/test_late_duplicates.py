@@ -18,7 +18,7 @@ INVOICE = {"type": TYPE, "data": {"id": "481", "cents": 1200}}
 
 
 async def handle(endpoint) -> int:
-    """Let the handlers run; returns how many events they saw."""
+    """Run the handlers, and return the number of events that they saw."""
     runtime = endpoint.runtime
     loop = TaskRunner(
         Database(runtime.engine, runtime.app_context),

@@ -16,7 +16,7 @@ from tests.support.sample_app import SampleApp
 pytestmark = on_postgres
 TYPE = "invoice.finalized"
 HANGS_S = 30.0
-"""Nothing here waits for so long, unless it waits for the open transaction."""
+"""A wait this long means that the open transaction blocks the request."""
 
 
 @pytest.fixture

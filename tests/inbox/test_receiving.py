@@ -190,7 +190,7 @@ async def test_a_redelivery_that_differs_only_in_a_volatile_field_is_a_duplicate
                 endpoint.webhook(INVOICE | {"delivery": {"attempt": attempt}})
             )
         assert response.headers["landed-disposition"] == "duplicate"
-    # The declaration of the first receipt decides, not the one of today.
+    # The volatile fields that applied to the first receipt decide, instead of the current ones.
     async with open_endpoint(app_db) as endpoint:
         response = await endpoint.post(endpoint.webhook(INVOICE | {"delivery": {"attempt": 3}}))
         assert response.headers["landed-disposition"] == "duplicate"

@@ -38,14 +38,14 @@ class Gate:
 
 
 async def ready(endpoint: Endpoint) -> None:
-    """What is done once per process is done."""
+    """Finish the receiver's startup, and disable its maintenance, so that only deliveries commit."""
     endpoint.receiver.verifier()
     endpoint.receiver._start_maintenance = lambda: None  # type: ignore[method-assign]
 
 
 @contextmanager
 def lost_commit(endpoint: Endpoint, *, takes_place: bool):
-    """The connection dies during COMMIT, before it took place or after."""
+    """Break the connection during COMMIT, before or after the commit takes effect."""
     dialect = endpoint.runtime.engine.dialect
     commit = dialect.do_commit
 

@@ -173,8 +173,8 @@ def test_a_webhook_secret_that_is_empty_or_too_short_after_decoding_is_rejected(
 def test_a_secret_with_the_whsec_prefix_verifies_both_standard_webhooks_and_stripe_signatures():
     """A secret must work in the form in which the provider shows it.
 
-    The first is the published example of Standard Webhooks, whose secret is base64 behind its prefix;
-    Stripe signs with the whole text.
+    The first is the published example of Standard Webhooks, which decodes the base64 after the prefix.
+    Stripe signs with the whole string.
     """
     issued = SigningKey(id="issued", secret=b"whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw")
     found = standard(

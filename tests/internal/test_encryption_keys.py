@@ -1,4 +1,4 @@
-"""Keys for payloads at rest: what is a key, and what is stored under one."""
+"""The validation of encryption keys, and the format of encrypted payloads."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Two spellings of one document are one payload; two documents never are."""
+"""Equivalent encodings of a JSON document have the same fingerprint, and different documents do not."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What a connection may take its time for, and what not."""
+"""The HTTP server limits the time for receiving a request, but not for responding to it."""
 
 from __future__ import annotations
 

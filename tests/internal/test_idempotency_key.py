@@ -56,7 +56,7 @@ def test_two_idempotency_key_headers_are_rejected_even_if_they_are_equal():
 def test_the_same_idempotency_key_maps_to_different_event_ids_for_different_callers():
     ids = {IDENTITY.event_id_of("abc", scope=scope) for scope in ("", "alice", "bob")}
     ids |= {IDENTITY.event_id_of(SOME_UUID, scope=scope) for scope in ("", "alice", "bob")}
-    # A scope must not be able to run into the text behind it.
+    # The boundary between the scope and the key must be unambiguous.
     ids.add(IDENTITY.event_id_of("bc", scope="a"))
     ids.add(IDENTITY.event_id_of("c", scope="ab"))
     assert len(ids) == 8

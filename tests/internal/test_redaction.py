@@ -70,7 +70,7 @@ OPENERS: dict[str, Callable[[str], object]] = {
 @pytest.mark.parametrize("address", ADDRESSES)
 @pytest.mark.parametrize("opener", OPENERS)
 def test_a_rejected_url_is_reported_without_its_password(opener: str, address: str) -> None:
-    """A message that repeats an address because its scheme was not one that may hold a password."""
+    """An error may quote a URL whose scheme is not expected to have a password."""
     reported = "it was taken"
     try:
         OPENERS[opener](address)
@@ -94,7 +94,7 @@ def test_a_rejected_url_is_reported_without_its_password(opener: str, address: s
 def test_cli_errors_never_print_the_password_of_a_url(
     command: tuple[str, ...], address: str, capfd: pytest.CaptureFixture[str]
 ) -> None:
-    """A word in the wrong place, which the parser of options repeats."""
+    """The option parser quotes a misplaced argument in its error."""
     assert commands.run([word.format(address) for word in command]) != 0
     out, err = capfd.readouterr()
     assert "hunter2" not in out + err

@@ -29,10 +29,10 @@ AFTER = "after the commit"
 
 
 def cut_short(operation: LogChange, url: str, *arguments: object, at: int | str) -> bool:
-    """Run ``act(engine, app_context, *arguments)`` in a new process; return whether it was killed.
+    """Run ``operation(engine, app_context, *arguments)`` in a new process. Return whether it was killed.
 
-    ``at``: the number of the statement before which SIGKILL comes, or ``AFTER`` the commit, before
-    it is reported. An action with fewer statements completes.
+    ``at`` is the number of the statement before which it is killed, or ``AFTER`` for a kill after the
+    commit. An operation with fewer statements completes.
     """
     code = run_child(_main, operation, url, arguments, at)
     assert code in (0, -signal.SIGKILL), code
@@ -61,8 +61,6 @@ def _main(operation: LogChange, url: str, arguments: tuple[object, ...], at: int
     engine.dispose()
 
 
-# --- Actions -------------------------------------------------------------------------------------
-
 _PROVIDER = StandardWebhooks(f"whsec_{base64.b64encode(SECRET).decode()}")
 _PROVIDER.load({})
 SHOP = SourceConfig(
@@ -80,7 +78,7 @@ def route(_event: object) -> tuple[str, ...]:
 def release(
     engine: Engine, app_context: AppContext, receipt_id: Any, action_id: Any
 ) -> actions.ActionResult:
-    """An operator releases a quarantined event."""
+    """Release a quarantined event, as an operator does."""
     action = actions.Action(action_id=action_id, actor="ann", reason="it is declared now")
     return transact(
         engine,
@@ -91,7 +89,7 @@ def release(
 
 
 def erase(engine: Engine, app_context: AppContext, policy: retention.RetentionPolicy) -> None:
-    """The housekeeper deletes everything that has expired, one batch per transaction."""
+    """Delete everything that has expired, one batch per transaction, as the housekeeper does."""
     position: retention.SweepPosition | None = retention.SweepPosition()
     while position is not None:
         batch = partial(retention.sweep, policy=policy, position=position)
@@ -99,5 +97,4 @@ def erase(engine: Engine, app_context: AppContext, policy: retention.RetentionPo
 
 
 def migrate(engine: Engine, app_context: AppContext) -> object:
-    """A replica brings the tables up to date."""
     return migrations.migrate(engine)

@@ -45,7 +45,7 @@ def pressed(db: AppDb, entry: dict[str, Any], do: str, **more: Any) -> dict[str,
 
 
 def create_unknown_outcome(conn: Connection, db: AppDb) -> None:
-    """A charge at an API without guarantees, so that only an operator can resolve its unknown outcome."""
+    """Create a charge at an API without guarantees, whose unknown outcome needs an operator."""
     contracts.register(db.on(conn), work_records.API, NOTHING)
     work_records.unknown_effect(db.on(conn), "k", NOTHING)
 

@@ -32,7 +32,7 @@ pytestmark = pytest.mark.slow
 
 
 def every(step: int = 1) -> Iterator[int]:
-    """The statements to be killed at. The caller stops once an action completes."""
+    """Count the statements at which to kill. The caller stops once an action completes."""
     return itertools.count(0, step)
 
 

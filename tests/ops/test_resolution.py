@@ -49,11 +49,11 @@ NOTHING = work_records.NO_GUARANTEES
 Make = Callable[[Connection, AppDb], object]
 
 
-# --- How each comes about ---------------------------------------------------------------------------
+# --- Setups for each stuck state
 
 
 def effect_after(*responses: Any, contract: Any = NOTHING, **delays: Any) -> Make:
-    """An effect at an API without guarantees, so that only an operator can resolve its unknown outcome."""
+    """Return a setup for an effect whose attempts had these outcomes. By default, its API has no guarantees."""
 
     def make(conn: Connection, db: AppDb) -> Any:
         context = db.app_context
@@ -109,7 +109,7 @@ def duplicated(conn: Connection, db: AppDb) -> None:
 
 
 def row_that(kind: str, of: str, state: str) -> Make:
-    """A row of the outbox that was not done, as its worker leaves it."""
+    """Return a setup for a failed task of the kind ``of``, with an incident of ``kind``."""
 
     def make(conn: Connection, db: AppDb) -> None:
         context = db.app_context
@@ -196,12 +196,12 @@ MADE: Final[dict[str, tuple[str, Make]]] = {
     "queue stopped": ("stopped", stopped),
     "schedule due": ("no_worker", no_worker),
 }
-"""Whatever does not end by itself: the kind of its sentences, and how it is brought about."""
+"""For each state that needs an operator, the kind of its incident and its setup."""
 ENDS_BY_ITSELF: Final = {
     *("effect pending", "effect sending", "effect retry", "effect accepted"),
     *("outbox queued", "review retrying"),
 }
-"""By a worker, or by the awaited response."""
+"""The states that a worker or an awaited response ends."""
 OVER: Final = {
     *("outbox done", "outbox cancelled", "quarantine released", "quarantine rejected"),
     "review closed",
@@ -209,7 +209,7 @@ OVER: Final = {
 
 
 def states_of(table: Any, column: str) -> set[str]:
-    """The states that a table's check constraint allows."""
+    """Return the states that a table's check constraint allows."""
     (check,) = (
         str(c.sqltext)
         for c in table.constraints
@@ -246,7 +246,7 @@ def test_every_incident_kind_and_stuck_work_state_has_a_resolution_test_case() -
 
 @pytest.fixture
 def program(app_db: AppDb, monkeypatch: pytest.MonkeyPatch) -> Any:
-    """An application that commands can name: ``ways_out:landed``."""
+    """Return an application that commands can load as ``ways_out:landed``."""
     module = ModuleType("ways_out")
     landed = module.landed = declared(app_db)  # type: ignore[attr-defined]
 
@@ -284,11 +284,11 @@ def test_work_in_any_stuck_state_is_listed_as_an_incident_with_actions_that_reso
 
 
 class TakenBackError(Exception):
-    """The next button is tried on the same entry."""
+    """Rolls an action back, so that the next one can be tried on the same incident."""
 
 
 def press(conn: Connection, db: AppDb, program: Any, entry: dict[str, Any], do: str) -> None:
-    """Press one button. What it was about is over then, or a worker has something to do."""
+    """Apply an action, check that it ends the incident or makes work due, and roll it back."""
     option = next(option for option in entry["actions"] if option["action"] == do)
     approver = "bob" if option.get("needs_approver") else None
     wish = ResolutionRequest(

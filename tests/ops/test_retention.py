@@ -30,7 +30,7 @@ _TIMES = (
 
 
 def aged(db, *, days):
-    """Make all finished work so much older."""
+    """Move all finished work ``days`` into the past."""
     with db.engine.begin() as conn:
         for column in _TIMES:
             conn.execute(update(column.table).values({column: column - days * DAY}))
@@ -54,7 +54,7 @@ def effect_keys(db):
 
 
 def handled_event(db, id="e", key="invoice/1", **more):
-    """An event, handled, whose one effect is confirmed."""
+    """Create a handled event with one confirmed effect."""
 
     def work(conn):
         kept = receipts.store_receipts(db.on(conn), [work_records.new_receipt(id, **more)])[0]

@@ -108,7 +108,7 @@ def publish(made: Shop, *messages: tuple[str, str | None]) -> None:
 
 
 def pump(*loops: Loop, run: Any = asyncio.run) -> int:
-    """Until nothing is due."""
+    """Run the publisher until nothing is due."""
 
     async def all_of_them() -> int:
         total = 0
@@ -132,7 +132,7 @@ def make_due(made: Shop) -> None:
         conn.execute(update(task_rows).values(ready_at=1, lease_until=None))
 
 
-# --- Proof ---------------------------------------------------------------------------------------
+# --- Confirmation of delivery
 
 
 def test_an_outbox_message_is_done_only_when_the_sink_acknowledges_it(app_db: AppDb):

@@ -180,7 +180,7 @@ async def test_the_http_sink_follows_no_redirect_and_reports_retry_after_delays(
 async def test_the_http_sink_does_not_silently_resend_a_request_after_a_dropped_connection(
     half: bytes, options
 ):
-    """Also on a connection that was kept alive, where clients like to try once more."""
+    """This includes a keep-alive connection, on which HTTP clients often retry automatically."""
     async with serving(lambda n: status(204) if n == 0 else half or None) as server:
         sink = HttpSink(server.url, options=options)
         assert isinstance(await sink.send(MESSAGE), Delivered)

@@ -359,7 +359,7 @@ def test_slack_url_verification_echoes_the_challenge():
 
 
 def test_a_custom_provider_can_be_defined_by_a_verify_and_a_read_function():
-    """A result of the verification must not count as true only because it is not empty."""
+    """A verification result must not be accepted only because it is truthy."""
     acme = Webhook(
         "acme",
         verify=lambda headers, body: headers.get("x-token") == "right" or "no",  # type: ignore[return-value]

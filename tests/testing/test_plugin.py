@@ -9,7 +9,7 @@ import pytest
 
 pytestmark = pytest.mark.slow
 
-# A run within this process forgets what it imported; imported here, everything exists only once.
+# pytester unloads the modules that an in-process run imports. Importing them here avoids duplicates.
 
 pytest_plugins = ["pytester"]
 
@@ -249,7 +249,7 @@ def test_it(crash_test, tmp_path):
             True,
         ),
         (
-            # It writes to the records by itself.
+            # It writes to Landed's tables directly.
             """
 def paid(self, db):
     db.execute(text("UPDATE landed_effects SET state = 'retry'"))

@@ -335,7 +335,7 @@ async def test_an_enqueue_in_another_process_wakes_the_worker_even_after_its_lis
                 await until(lambda n=n: n in app.recorded)
                 await drained(app_db, worker)
                 scalar(app_db, f"SELECT pg_terminate_backend(pid, 5000) {_LISTENERS}")
-                await web.enqueue(web.record, n + 1)  # nothing hears this notification
+                await web.enqueue(web.record, n + 1)  # no worker receives this notification
                 await until(lambda n=n: n + 1 in app.recorded)
         await until(lambda: listeners(app_db) == 0)
     assert app.recorded == [0, 1, 2, 3]

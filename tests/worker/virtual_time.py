@@ -192,9 +192,9 @@ class Fleet:
 def simulate(
     request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch
 ) -> Callable[..., None]:
-    """A function that runs a story.
+    """Return a function that runs a scenario in virtual time.
 
-    Its keywords are ``tenants``, the ``pool_size`` of a ``worker_engine``, and options of all jobs except
+    Its keywords are ``tenants``, the ``pool_size`` of a ``worker_engine``, and any job option except
     ``atomic``.
     """
     # The thread that earlier tests have started would compare virtual deadlines with the real clock.

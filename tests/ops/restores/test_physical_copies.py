@@ -17,7 +17,7 @@ DENIED = "pg_control_system(), pg_current_wal_lsn(), pg_walfile_name(pg_lsn)"
 
 
 class Servers:
-    """Two servers that take turns on one port, so that the application's URL stays valid."""
+    """Two servers that use one port alternately, so that the application's URL stays valid."""
 
     def __init__(self, stack, *, is_managed):
         place = stack.enter_context(server_directory())
