@@ -18,7 +18,7 @@ import httpx
 import pytest
 from sqlalchemy import delete, select, text, update
 
-from landed.cli import app as door_of_cli
+from landed.cli import app as cli_app
 from landed.effects.store import records as contracts
 from landed.effects.store import records as effects
 from tests.ops.test_incidents import create_unknown_outcome
@@ -60,7 +60,7 @@ class Cli:
         self.target = f"{module}:landed"
 
     def __call__(self, *arguments: str) -> tuple[int, str, str]:
-        code = door_of_cli.run([str(argument) for argument in arguments])
+        code = cli_app.run([str(argument) for argument in arguments])
         out, err = self._capsys.readouterr()
         assert "Traceback" not in err
         return code, out, err

@@ -9,7 +9,7 @@ import sys
 import pytest
 
 from landed._internal.clock import SystemClock
-from landed.cli import app as door
+from landed.cli import app as cli_app
 
 SECRET = b"what the shop and we have in common"
 APP = """
@@ -36,7 +36,7 @@ def landed(tmp_path, monkeypatch, capsys):
 
     def run(*arguments: str):
         sys.modules.pop("operated_app", None)
-        code = door.run([*arguments, "--json"])
+        code = cli_app.run([*arguments, "--json"])
         out, err = capsys.readouterr()
         return code, json.loads(out) if out else err
 

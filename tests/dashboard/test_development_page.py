@@ -29,7 +29,9 @@ def page_of(app: SampleApp) -> httpx.AsyncClient:
     return httpx.AsyncClient(transport=transport, base_url="http://127.0.0.1", cookies=cookies)
 
 
-async def over(page: httpx.AsyncClient, response: httpx.Response, *, by: str = "") -> Any:
+async def wait_until_done(
+    page: httpx.AsyncClient, response: httpx.Response, *, by: str = ""
+) -> Any:
     """Poll an event until none of its work is pending, and return it.
 
     ``by`` names its last function, because an event can briefly look done between two functions.
@@ -66,10 +68,12 @@ async def test_a_failed_sample_webhook_can_be_retried_from_the_development_dashb
     async with app, app.landed.lifespan(), page_of(app) as page:
         (example,) = (await page.get("/api/events")).json()["examples"]
         assert example["payload"]["type"] == "checkout.session.completed"
-        sent = await over(page, await page.post("/api/events", json={**example, "fresh": True}))
+        sent = await wait_until_done(
+            page, await page.post("/api/events", json={**example, "fresh": True})
+        )
         assert (sent["state"], sent["error"]["text"]) == ("failed", "LookupError: no such order")
         is_fixed = True
-        done = await over(
+        done = await wait_until_done(
             page, await page.post(f"/api/events/{sent['id']}/again", json={}), by="captured"
         )
         assert (done["state"], done["description"]) == (
@@ -129,7 +133,7 @@ async def test_the_development_dashboard_resends_a_sample_webhook_as_a_duplicate
             headers = {"idempotency-key": key} if key else {}
             response = await page.post("/api/events", json=wish, headers=headers)
             assert response.status_code == 200, response.text
-            await over(page, response)
+            await wait_until_done(page, response)
             return response.json()
 
         for vendor in ("stripe", "paystack"):

@@ -41,19 +41,19 @@ ONE, TWO = (base64.b64encode(bytes([n]) * 32).decode() for n in (1, 2))
 PERSON = "ann.smith@example.org"
 
 
-def hold(*keys: str) -> None:
+def set_keys(*keys: str) -> None:
     """Restart the application with these keys."""
     payload_keys._PROCESS_KEYS[:] = [payload_keys.PayloadKeys(keys)]
 
 
 @pytest.fixture(autouse=True)
 def _keys() -> Iterator[None]:
-    hold(ONE)
+    set_keys(ONE)
     yield
     payload_keys._PROCESS_KEYS.clear()
 
 
-def declared(db: AppDb) -> SampleApp:
+def create_app(db: AppDb) -> SampleApp:
     """Return an application that receives personal data in every possible place."""
     shop = SampleApp(db, subject="customer/{customer}")
     shop.responses = lambda _request: httpx.Response(200, json={"receipt_for": PERSON})
@@ -112,7 +112,7 @@ def in_files(db: AppDb) -> bool:
 async def test_no_table_contains_a_payload_in_plain_text(
     app_db: AppDb,
 ) -> None:
-    shop = declared(app_db)
+    shop = create_app(app_db)
 
     def order(email: str, db: Session) -> dict[str, str]:
         return {"placed_for": email}
@@ -152,7 +152,7 @@ async def test_no_table_contains_a_payload_in_plain_text(
 async def test_a_missing_encryption_key_blocks_work_until_it_is_restored_and_repeats_nothing(
     app_db: AppDb,
 ) -> None:
-    shop = declared(app_db)
+    shop = create_app(app_db)
 
     def order(email: str, db: Session) -> dict[str, str]:
         db.execute(note("ordered"))
@@ -165,7 +165,7 @@ async def test_a_missing_encryption_key_blocks_work_until_it_is_restored_and_rep
             shop.landed._resources.jobs["remember"].later(db, "ch_0", who=PERSON)
         assert await shop.deliver("charge.refunded", refund("ch_1"), "evt_1") == 200
 
-        hold(TWO)
+        set_keys(TWO)
         with pytest.raises(KeyProblem, match="response_expired"):
             run_keyed(shop.landed, order, "o", email=PERSON)
         with pytest.raises(KeyProblem, match="a different request"):
@@ -182,7 +182,7 @@ async def test_a_missing_encryption_key_blocks_work_until_it_is_restored_and_rep
         (name,) = payload_keys.PayloadKeys([ONE])._ciphers
         assert f"Its key {name.hex()} is missing. Add it to LANDED_ENCRYPTION_KEYS" in str(found)
 
-        hold(TWO, ONE)
+        set_keys(TWO, ONE)
         for _ in range(2):
             await shop.retry()
         assert sorted(shop.notes()) == [
@@ -245,7 +245,7 @@ async def test_a_payload_that_was_swapped_in_the_database_is_not_executed(
             return
         app_db.transact(forge)
         if forgery.endswith("re-encrypted"):
-            hold(TWO, ONE)
+            set_keys(TWO, ONE)
             assert run(["admin", "encrypt", "--database", app_db.url]) == 0
         await shop.work()
     assert len([one for one in executed if one[0] == place]) == 1
@@ -256,7 +256,7 @@ async def test_stored_payload_hashes_are_not_plain_sha256_digests(
     app_db: AppDb,
 ) -> None:
     """A plain digest would reveal an amount or a name to a brute-force search."""
-    shop = declared(app_db)
+    shop = create_app(app_db)
     seen: set[bytes] = set()
     monitor = hashlib.sha256
 
@@ -288,7 +288,7 @@ async def test_stored_payload_hashes_are_not_plain_sha256_digests(
 async def test_payloads_are_reencrypted_while_the_application_runs(
     app_db: AppDb, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    shop = declared(app_db)
+    shop = create_app(app_db)
 
     def order(email: str, db: Session) -> dict[str, str]:
         return {"placed_for": email}
@@ -297,7 +297,7 @@ async def test_payloads_are_reencrypted_while_the_application_runs(
         assert run(["admin", "encrypt", "--database", app_db.url]) == 0
         return capsys.readouterr().out
 
-    hold()
+    set_keys()
     async with shop:
         for id, event in (("ch_1", "evt_1"), ("ch_bad", "evt_2")):
             assert await shop.deliver("charge.refunded", refund(id), event) == 200
@@ -308,7 +308,7 @@ async def test_payloads_are_reencrypted_while_the_application_runs(
         assert "LANDED_ENCRYPTION_KEYS" in capsys.readouterr().err
         one, two = (next(iter(payload_keys.PayloadKeys([k])._ciphers)).hex() for k in (ONE, TWO))
         for keys, newest in (([ONE], one), ([TWO, ONE], two)):
-            hold(*keys)
+            set_keys(*keys)
             assert f"All payloads are encrypted with key {newest}" in protected()
             assert not in_files(app_db), "nor in what SQLite keeps beside its tables"
             assert not any(
@@ -316,9 +316,9 @@ async def test_payloads_are_reencrypted_while_the_application_runs(
             )
             run(["doctor", "--database", app_db.url])
             assert f"payloads need key {newest}\n" in capsys.readouterr().out
-        hold(TWO)
+        set_keys(TWO)
         assert run_keyed(shop.landed, order, "o", email=PERSON) == {"placed_for": PERSON}
-        hold(ONE)
+        set_keys(ONE)
         shop.landed.runtime.counters.close()  # otherwise a thread writes them in between
         before = stored(app_db)
         assert run(["admin", "encrypt", "--database", app_db.url]) == 1
@@ -329,7 +329,7 @@ async def test_payloads_are_reencrypted_while_the_application_runs(
 async def test_the_erase_command_removes_personal_data_from_all_tables_and_duplicates_are_still_detected(
     app_db: AppDb, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    shop = declared(app_db)
+    shop = create_app(app_db)
 
     def order(email: str, db: Session) -> dict[str, str]:
         db.execute(note("ordered"))
@@ -340,7 +340,7 @@ async def test_the_erase_command_removes_personal_data_from_all_tables_and_dupli
         assert run(command) == 0
         return capsys.readouterr().out
 
-    hold()
+    set_keys()
     async with shop:
         for id, event in (("ch_1", "evt_1"), ("ch_2", "evt_2")):
             assert await shop.deliver("charge.refunded", refund(id), event) == 200
@@ -393,7 +393,7 @@ async def test_erasing_one_person_keeps_other_peoples_effect_payloads_from_the_s
         thank.later(db, 1, to=PERSON)
         thank.later(db, 2, to="bob@example.org")
 
-    hold()
+    set_keys()
     async with shop:
         assert await shop.deliver("payout.paid", {"id": "po_1"}) == 200
         await shop.work()
@@ -405,8 +405,8 @@ async def test_erasing_one_person_keeps_other_peoples_effect_payloads_from_the_s
 async def test_erase_fails_and_changes_nothing_if_the_value_is_only_inside_payloads(
     app_db: AppDb, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    hold()
-    async with declared(app_db) as shop:
+    set_keys()
+    async with create_app(app_db) as shop:
         assert await shop.deliver("charge.refunded", refund("ch_1")) == 200
         await shop.work()
     before = stored(app_db)
@@ -421,7 +421,7 @@ async def test_erase_fails_and_changes_nothing_if_the_value_is_only_inside_paylo
 async def test_erase_skips_the_payload_of_unfinished_work_until_the_work_finishes(
     app_db: AppDb, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    shop = declared(app_db)
+    shop = create_app(app_db)
     erase = ["erase", "customer/cus_1", "--database", app_db.url, "--yes"]
     async with shop:
         assert await shop.deliver("charge.refunded", refund("ch_1"), "evt_1") == 200
@@ -438,7 +438,7 @@ async def test_erase_skips_the_payload_of_unfinished_work_until_the_work_finishe
 async def test_viewing_a_payload_in_the_cli_or_dashboard_is_recorded_in_the_audit_log(
     app_db: AppDb, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    shop = declared(app_db)
+    shop = create_app(app_db)
     place = ["--database", app_db.url]
     app: Any = shop.landed.asgi(auth=lambda request: Operator(request.headers["x-staff"]))
 

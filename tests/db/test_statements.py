@@ -31,10 +31,8 @@ from landed.effects.rules.states import (
     Success,
 )
 from landed.effects.rules.transitions import OrderPolicy
-from landed.effects.store import attempts as beginning
-from landed.effects.store import attempts as ending
+from landed.effects.store import attempts as attempt_store
 from landed.effects.store import lookups, ordering, state_changes
-from landed.effects.store import records as effect_view
 from landed.effects.store import records as effects
 from landed.inbox import receipts
 from landed.inbox.classification import QuarantinedEvent, QuarantineReason
@@ -43,7 +41,7 @@ from landed.ops.data import retention
 from landed.ops.monitoring import metrics
 from landed.ops.triage.incidents import IncidentList
 from landed.worker.definitions.registry import Registry
-from landed.worker.store import tasks as outbox
+from landed.worker.store import tasks as task_store
 from tests.support import work_records
 from tests.support.databases import AppDb, on_postgres, on_sqlite
 from tests.support.internals import finished_tasks
@@ -115,8 +113,8 @@ def _handle(c):
 
         def work(conn):
             effects.request(c.app_context.on(conn), intent)
-            assert outbox.mark_done(c.app_context.on(conn), claim[0].task_id, claim[0].token)
-            assert outbox.delete_finished(conn, [claim[0].task_id]) == 1
+            assert task_store.mark_done(c.app_context.on(conn), claim[0].task_id, claim[0].token)
+            assert task_store.delete_finished(conn, [claim[0].task_id]) == 1
 
         return work
 
@@ -134,7 +132,7 @@ def _handle(c):
     )
 
     messages = [
-        outbox.NewTask(
+        task_store.NewTask(
             kind="message",
             function="d",
             key=f"m{n}",
@@ -143,7 +141,7 @@ def _handle(c):
         )
         for n in range(5)
     ]
-    c.do(lambda conn: outbox.add(c.app_context.on(conn), messages))
+    c.do(lambda conn: task_store.add(c.app_context.on(conn), messages))
     held = []
 
     def take(conn):
@@ -153,7 +151,7 @@ def _handle(c):
         assert len(held) == 5
 
     def hand_on(conn):
-        outbox.mark_delivered(c.app_context.on(conn), {h.task_id: "ack" for h in held})
+        task_store.mark_delivered(c.app_context.on(conn), {h.task_id: "ack" for h in held})
 
     c.path("batch of outbox messages", take, hand_on)
 
@@ -167,7 +165,7 @@ def _attempt(c):
 
     def begun(effect):
         return c.do(
-            lambda conn: beginning.begin(
+            lambda conn: attempt_store.begin(
                 c.app_context.on(conn), effect, work_records.REPLAYS, worker="w"
             )
         )
@@ -181,7 +179,7 @@ def _attempt(c):
     first = requested("first")
     c.path(
         "attempt begins",
-        lambda conn: beginning.begin(
+        lambda conn: attempt_store.begin(
             c.app_context.on(conn), first, work_records.REPLAYS, worker="w"
         ),
     )
@@ -194,7 +192,7 @@ def _attempt(c):
     open_one = begun(requested("e")).effect
     c.path(
         "attempt is recovered",
-        lambda conn: ending.abandon(
+        lambda conn: attempt_store.abandon(
             c.app_context.on(conn), open_one, work_records.REPLAYS, delays=work_records.DELAYS
         ),
     )
@@ -329,9 +327,9 @@ _TIMED = {
         lambda conn: work_records.claim(app_context.on(conn), queue="handle", owner="w", limit=10)
     ),
     "begin": lambda app_context: (
-        lambda conn: beginning.begin(
+        lambda conn: attempt_store.begin(
             app_context.on(conn),
-            effect_view.view_by_key(app_context.on(conn), work_records.API, "collect", "t"),
+            effects.view_by_key(app_context.on(conn), work_records.API, "collect", "t"),
             work_records.REPLAYS,
             worker="w",
         )
@@ -341,7 +339,7 @@ _TIMED = {
         lambda conn: state_changes.after_move(
             app_context.on(conn),
             structs.replace(
-                effect_view.view_by_key(app_context.on(conn), work_records.API, "collect", "t"),
+                effects.view_by_key(app_context.on(conn), work_records.API, "collect", "t"),
                 order_policy=OrderPolicy.LATEST_WINS.value,
             ),
             work_records.REPLAYS,
@@ -349,7 +347,9 @@ _TIMED = {
             delays=work_records.DELAYS,
         )
     ),
-    "overdue": lambda app_context: lambda conn: ending.find_overdue(app_context.on(conn), limit=10),
+    "overdue": lambda app_context: (
+        lambda conn: attempt_store.find_overdue(app_context.on(conn), limit=10)
+    ),
     "retention": lambda app_context: lambda conn: _sweep(app_context.on(conn), 1),
     "nothing to delete": lambda app_context: lambda conn: _sweep(app_context.on(conn), AGES_US),
     "deadlines": lambda app_context: lambda conn: _look_at_time(app_context.on(conn)),
@@ -368,10 +368,10 @@ def _sweep(db, age_us):
 
 def _send_several(db):
     ids = [effects.request(db, work_records.effect_request(key)).effect_id for key in "xyz"]
-    requested = [(effect, work_records.REPLAYS) for effect in effect_view.views(db.conn, ids)]
+    requested = [(effect, work_records.REPLAYS) for effect in effects.views(db.conn, ids)]
     rest = work_records.REPLAYS, Success(b"ok"), work_records.DELAYS, 1
-    begun = beginning.begin_all(db, requested, worker="w")
-    ending.end_all(db, [ending.FinishedAttempt(one.effect, *rest) for one in begun])
+    begun = attempt_store.begin_all(db, requested, worker="w")
+    attempt_store.end_all(db, [attempt_store.FinishedAttempt(one.effect, *rest) for one in begun])
 
 
 def _look_at_time(db):
@@ -383,7 +383,7 @@ def _look_at_time(db):
 
 
 def _look_at_versions(db):
-    effect = effect_view.view_by_key(db, work_records.API, "collect", "t")
+    effect = effects.view_by_key(db, work_records.API, "collect", "t")
     ordering.newer_confirmed_us(db.conn, effect)
     ordering.is_overtaken(db.conn, effect, SimpleNamespace(tombstone=True, fence=None))
     ordering.is_newer_waiting(db.conn, effect)

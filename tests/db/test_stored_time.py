@@ -38,7 +38,7 @@ class Host:
 
 
 @contextmanager
-def life(folder: Path, host: Host, reported: list[Any] | None = None) -> Iterator[Any]:
+def run_app(folder: Path, host: Host, reported: list[Any] | None = None) -> Iterator[Any]:
     """Start the application on a host, and yield its runtime."""
     landed = application(SimpleNamespace(url=f"sqlite:///{folder / 'app.db'}"))
     runtime = landed.runtime
@@ -64,7 +64,7 @@ def receive(runtime: Any) -> None:
 def test_after_the_host_clock_is_set_back_landed_continues_from_its_last_stored_time_and_logs_the_gap(
     tmp_path: Path, by: str
 ):
-    with life(tmp_path, Host()) as first:
+    with run_app(tmp_path, Host()) as first:
         match by:
             case "receipt":
                 receive(first)
@@ -74,7 +74,9 @@ def test_after_the_host_clock_is_set_back_landed_continues_from_its_last_stored_
                 )
         before_us = first.app_context.now_us()
     reported: list[Any] = []
-    with life(tmp_path, Host(off_ms=-HOUR_MS), reported) as second:
-        assert second.app_context.now_us() >= before_us - 1000, "ids tell milliseconds"
+    with run_app(tmp_path, Host(off_ms=-HOUR_MS), reported) as second:
+        assert second.app_context.now_us() >= before_us - 1000, (
+            "ids have a resolution of milliseconds"
+        )
         (behind,) = [fields for name, fields in reported if name == "app.clock_behind"]
         assert 3595 < behind["seconds"] < 3605

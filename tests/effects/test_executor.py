@@ -15,7 +15,7 @@ from landed.db.database import Database
 from landed.effects.loops import attempt_runner
 from landed.effects.loops.executor import Executor
 from landed.effects.rules.states import Ambiguous, EffectState, InFlight, NotExecuted, Success
-from landed.effects.store import attempts as ending
+from landed.effects.store import attempts as attempt_store
 from landed.effects.store.records import effect_queue
 from landed.worker.store import claims
 from tests.support import manual_worker, work_records
@@ -207,7 +207,7 @@ async def test_crash_recovery_rechecks_that_an_attempt_is_overdue_before_abandon
     async with manual_worker.acme(app_db, send=manual_worker.forever) as acme:
         effect_id = acme.enqueue("k1")
         app_db.call(work_records.begin_attempt, effect_id, acme.contract)
-        monkeypatch.setattr(ending, "find_overdue", lambda *_args, **_more: [effect_id])
+        monkeypatch.setattr(attempt_store, "find_overdue", lambda *_args, **_more: [effect_id])
         assert await acme.recovery.run_once() == 0
         assert acme.read_effect(effect_id).state is EffectState.SENDING
 
@@ -250,7 +250,7 @@ async def test_outcomes_are_stored_one_by_one_after_their_batch_commit_fails(
             assert fake_api.effects == MANY
 
 
-class Away:
+class OutcomeOutage:
     """A database that cannot store outcomes for a while."""
 
     def __init__(self, monkeypatch, *, tries: int | None) -> None:
@@ -302,9 +302,9 @@ async def test_a_worker_keeps_received_effect_outcomes_during_a_database_outage_
             app_db, fake_api, contract=work_records.NO_GUARANTEES
         ) as acme:
             ids = acme.enqueue_many(f"k{n}" for n in range(MANY))
-            away = Away(monkeypatch, tries=50)
+            outage = OutcomeOutage(monkeypatch, tries=50)
             await acme.executor.run_once()
-            assert away.tries == 50
+            assert outage.tries == 50
             assert {effect.state for effect in seen(acme, ids)} == {EffectState.CONFIRMED}
 
 
@@ -313,10 +313,10 @@ async def test_a_stopping_worker_does_not_wait_for_an_unavailable_database(app_d
     with serve_fake_api() as fake_api:
         async with manual_worker.acme(app_db, fake_api) as acme:
             ids = acme.enqueue_many(f"k{n}" for n in range(MANY))
-            away = Away(monkeypatch, tries=None)
+            outage = OutcomeOutage(monkeypatch, tries=None)
             working = asyncio.create_task(acme.executor.run_once())
             async with asyncio.timeout(60):
-                while away.tries < 20:
+                while outage.tries < 20:
                     await asyncio.sleep(0)
                 working.cancel()
                 await asyncio.gather(working, return_exceptions=True)

@@ -38,10 +38,10 @@ def bank(tmp_path):
         def handle(self):
             with suppress(OSError), proxys.wrap_socket(self.request, server_side=True) as near:
                 tunnels.append(target := near.recv(65536).split()[1].decode())
-                with socket.create_connection(("127.0.0.1", int(target.split(":")[1]))) as far:
+                with socket.create_connection(("127.0.0.1", int(target.split(":")[1]))) as remote:
                     near.sendall(b"HTTP/1.1 200 OK\r\n\r\n")
-                    while data := (one := select.select([near, far], [], [])[0][0]).recv(65536):
-                        (far if one is near else near).sendall(data)
+                    while data := (one := select.select([near, remote], [], [])[0][0]).recv(65536):
+                        (remote if one is near else near).sendall(data)
 
     with (
         serve(tls=own) as (url, received),

@@ -12,7 +12,7 @@ from sqlalchemy import select, text, update
 from landed import NotReplaceableError
 from landed.effects.rules.states import EffectState, RejectedByApi, Success
 from landed.effects.rules.transitions import OrderPolicy
-from landed.effects.store import attempts as beginning
+from landed.effects.store import attempts as attempt_store
 from landed.effects.store import ordering
 from landed.effects.store import records as effects
 from landed.worker.transaction.sessions import Cause
@@ -176,7 +176,7 @@ def test_only_one_of_two_workers_starts_an_attempt(app_db):
         *(
             lambda engine=engine: transact(
                 engine,
-                lambda conn: beginning.begin(
+                lambda conn: attempt_store.begin(
                     app_context.on(conn), effect, work_records.REPLAYS, worker="w"
                 ),
             )

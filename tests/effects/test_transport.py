@@ -86,10 +86,15 @@ def test_the_ssrf_check_classifies_external_addresses_as_public():
 
 
 async def test_a_public_only_api_sends_no_request_to_an_internal_address():
-    with serve_fake_api() as far:
-        for url in (far.url, f"http://localhost:{far.port}/", "file:///etc/passwd", "http://"):
+    with serve_fake_api() as remote:
+        for url in (
+            remote.url,
+            f"http://localhost:{remote.port}/",
+            "file:///etc/passwd",
+            "http://",
+        ):
             assert isinstance(await send(url, api=Api("acme", public_only=True)), NotSent)
-        assert far.requests == []
+        assert remote.requests == []
 
 
 async def test_a_request_is_pinned_to_the_ip_address_that_passed_the_ssrf_check():

@@ -19,9 +19,7 @@ from landed.effects.rules.states import (
     RejectedByApi,
     Success,
 )
-from landed.effects.store import attempts as beginning
-from landed.effects.store import attempts as ending
-from landed.effects.store import attempts as late_responses
+from landed.effects.store import attempts as attempt_store
 from landed.effects.store import lookups
 from landed.effects.store import records as effects
 from landed.effects.store.records import view
@@ -72,8 +70,10 @@ def abandon(db, begun):
     def work(conn):
         conn.execute(update(effect_rows).values(send_deadline=0))
         effect = work_records.read_effect(conn, begun.effect.effect_id)
-        assert ending.find_overdue(db.on(conn), limit=9) == [effect.effect_id]
-        return ending.abandon(db.on(conn), effect, work_records.REPLAYS, delays=work_records.DELAYS)
+        assert attempt_store.find_overdue(db.on(conn), limit=9) == [effect.effect_id]
+        return attempt_store.abandon(
+            db.on(conn), effect, work_records.REPLAYS, delays=work_records.DELAYS
+        )
 
     return db.transact(work)
 
@@ -112,14 +112,14 @@ def test_a_late_success_wins_over_a_failed_retry_however_their_commits_are_batch
             lookup(app_db, first.effect, Absent("quiescence"))  # wrongly
         second = begin(app_db, first.effect)
         finished = {
-            name: ending.FinishedAttempt(
+            name: attempt_store.FinishedAttempt(
                 begun.effect, work_records.REPLAYS, result, work_records.DELAYS, begun.attempt_no
             )
             for name, begun, result in (("late", first, Success(b"ok")), ("retry", second, outcome))
         }
         for names in commits.split(", "):
             group = [finished[name] for name in names.split("+")]
-            app_db.call(ending.end_all, group)
+            app_db.call(attempt_store.end_all, group)
         effect = now(app_db, first.effect)
         if is_final and commits == "retry+late":  # the failure was stored first
             assert effect.is_contradicted
@@ -273,7 +273,9 @@ def test_crash_recovery_with_a_stale_read_does_not_change_a_confirmed_effect(app
     stale = now(app_db, begun.effect)
     end(app_db, begun, Success(b"ok", None, "200"))
     before = now(app_db, begun.effect)
-    assert not app_db.call(ending.abandon, stale, work_records.REPLAYS, delays=work_records.DELAYS)
+    assert not app_db.call(
+        attempt_store.abandon, stale, work_records.REPLAYS, delays=work_records.DELAYS
+    )
     assert now(app_db, begun.effect) == before
 
 
@@ -302,7 +304,7 @@ async def test_a_late_success_that_races_with_a_new_attempt_is_not_lost(app_db, 
 
         def begin(worker):
             return app_db.transact(
-                lambda c: beginning.begin(
+                lambda c: attempt_store.begin(
                     app_context.on(c), view(c, effect_id), contract, worker=worker
                 )
             )
@@ -320,7 +322,7 @@ async def test_a_late_success_that_races_with_a_new_attempt_is_not_lost(app_db, 
         first = begin("w1")
         acme.expire_attempt(effect_id)
         assert app_db.transact(
-            lambda c: ending.abandon(
+            lambda c: attempt_store.abandon(
                 app_context.on(c), view(c, effect_id), contract, delays=work_records.DELAYS
             )
         )
@@ -333,7 +335,7 @@ async def test_a_late_success_that_races_with_a_new_attempt_is_not_lost(app_db, 
                 begun.append(begin("w2"))
             return found
 
-        monkeypatch.setattr(late_responses, "view", view_and_then)
+        monkeypatch.setattr(attempt_store, "view", view_and_then)
         end(first.effect, Success(b"ok"), attempt_no=1)
         assert acme.read_effect(effect_id).has_late_success
         end(begun[0].effect, Ambiguous("no answer"))

@@ -55,7 +55,7 @@ class Receivers:
     def __init__(self, process: subprocess.Popen[str]) -> None:
         self._process = process
 
-    def live(
+    def deliver(
         self,
         url: str,
         events: list[dict[str, Any]],
@@ -86,7 +86,7 @@ def main() -> None:
             with os.fdopen(reader) as pipe:
                 responses = [json.loads(reported) for reported in pipe]
             _, status = os.waitpid(pid, 0)
-            results.append({"answers": responses, "signal": os.waitstatus_to_exitcode(status)})
+            results.append({"responses": responses, "signal": os.waitstatus_to_exitcode(status)})
         print(json.dumps(results), flush=True)
 
 
@@ -98,7 +98,7 @@ def _fork(request: Mapping[str, Any]) -> tuple[int, int]:
         return pid, reader
     os.close(reader)
     try:
-        asyncio.run(_live(request, writer))
+        asyncio.run(_run_receiver(request, writer))
     except BaseException:
         traceback.print_exc()  # os._exit would hide it
         raise
@@ -106,7 +106,7 @@ def _fork(request: Mapping[str, Any]) -> tuple[int, int]:
         os._exit(0 if sys.exception() is None else 1)
 
 
-async def _live(request: Mapping[str, Any], writer: int) -> None:
+async def _run_receiver(request: Mapping[str, Any], writer: int) -> None:
     kill = request["kill"]
 
     def on_event(name: str, fields: Mapping[str, object]) -> None:

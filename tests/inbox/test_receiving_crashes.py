@@ -30,8 +30,8 @@ def test_concurrent_duplicate_deliveries_to_four_processes_create_one_event(
     app_db: AppDb, killed_receivers: Receivers
 ):
     events = [{"id": "e1"}] * 13
-    results = killed_receivers.live(app_db.url, events, processes=4, at_once=True)
-    responses = [response for result in results for response in result["answers"]]
+    results = killed_receivers.deliver(app_db.url, events, processes=4, at_once=True)
+    responses = [response for result in results for response in result["responses"]]
     assert len(responses) == 52
     assert {response["status"] for response in responses} == {200}
     assert len({response["receipt"] for response in responses}) == 1
@@ -59,11 +59,11 @@ def test_concurrent_duplicate_deliveries_to_four_processes_create_one_event(
 def test_redelivery_after_the_receiver_is_killed_before_responding_leaves_one_receipt(
     app_db: AppDb, killed_receivers: Receivers, kill, is_kept: bool
 ):
-    (died,) = killed_receivers.live(app_db.url, [{"id": "e1"}], **kill)
-    assert died == {"answers": [], "signal": -signal.SIGKILL}
+    (died,) = killed_receivers.deliver(app_db.url, [{"id": "e1"}], **kill)
+    assert died == {"responses": [], "signal": -signal.SIGKILL}
     assert app_db.count(receipts) == is_kept
-    (lived,) = killed_receivers.live(app_db.url, [{"id": "e1"}, {"id": "e1"}])
-    dispositions = [response["disposition"] for response in lived["answers"]]
+    (survivor,) = killed_receivers.deliver(app_db.url, [{"id": "e1"}, {"id": "e1"}])
+    dispositions = [response["disposition"] for response in survivor["responses"]]
     assert dispositions == ["duplicate" if is_kept else "accepted", "duplicate"]
     assert app_db.count(receipts) == app_db.count(all_tasks) == app_db.count(task_rows) == 1
     assert app_db.find_violations() == []
@@ -74,17 +74,17 @@ def test_killing_the_receiver_at_any_statement_while_it_quarantines_an_event_lea
 ):
     tables = (receipts, quarantine, incidents, alerts, all_tasks)
     for statement in range(40):
-        (result,) = killed_receivers.live(app_db.url, [UNKNOWN], statement=statement)
+        (result,) = killed_receivers.deliver(app_db.url, [UNKNOWN], statement=statement)
         if result["signal"] == 0:
             break
         assert [app_db.count(table) for table in tables] == [0] * 5
-        assert result["answers"] == []
+        assert result["responses"] == []
     else:
         pytest.fail("it never came to its end")
     assert statement > 5, "there were statements to be killed at"
-    assert result["answers"][0]["disposition"] == "quarantined"
+    assert result["responses"][0]["disposition"] == "quarantined"
     assert [app_db.count(table) for table in tables] == [1] * 5
-    (killed,) = killed_receivers.live(
+    (killed,) = killed_receivers.deliver(
         app_db.url, [UNKNOWN | {"id": "e2"}], point="before_quarantine_commit"
     )
     assert killed["signal"] == -signal.SIGKILL
@@ -96,16 +96,18 @@ def test_killing_the_receiver_during_a_group_commit_leaves_no_partly_stored_even
     app_db: AppDb, killed_receivers: Receivers
 ):
     events = [{"id": f"e{n}"} for n in range(5)]
-    (died,) = killed_receivers.live(app_db.url, events, at_once=True, point="before_receipt_insert")
-    assert died == {"answers": [], "signal": -signal.SIGKILL}
+    (died,) = killed_receivers.deliver(
+        app_db.url, events, at_once=True, point="before_receipt_insert"
+    )
+    assert died == {"responses": [], "signal": -signal.SIGKILL}
     assert app_db.count(receipts) == 0
     for statement in (2, 3, 4):
-        (died,) = killed_receivers.live(app_db.url, events, at_once=True, statement=statement)
+        (died,) = killed_receivers.deliver(app_db.url, events, at_once=True, statement=statement)
         kept = app_db.count(receipts)
         # Timing decides which deliveries share a commit, so the number kept is not fixed.
-        assert len(died["answers"]) <= kept == app_db.count(all_tasks) == app_db.count(task_rows)
-    (lived,) = killed_receivers.live(app_db.url, events, at_once=True)
-    assert {response["status"] for response in lived["answers"]} == {200}
+        assert len(died["responses"]) <= kept == app_db.count(all_tasks) == app_db.count(task_rows)
+    (survivor,) = killed_receivers.deliver(app_db.url, events, at_once=True)
+    assert {response["status"] for response in survivor["responses"]} == {200}
     assert app_db.count(receipts) == app_db.count(all_tasks) == 5
     assert app_db.find_violations() == []
 

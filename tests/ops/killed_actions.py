@@ -24,11 +24,11 @@ from tests.support.databases import APP_NAME, DIGEST_KEY
 from tests.support.deliveries import SECRET, TYPE
 from tests.support.transactions import transact
 
-LogChange = Callable[..., object]
+Operation = Callable[..., object]
 AFTER = "after the commit"
 
 
-def cut_short(operation: LogChange, url: str, *arguments: object, at: int | str) -> bool:
+def run_and_kill(operation: Operation, url: str, *arguments: object, at: int | str) -> bool:
     """Run ``operation(engine, app_context, *arguments)`` in a new process. Return whether it was killed.
 
     ``at`` is the number of the statement before which it is killed, or ``AFTER`` for a kill after the
@@ -39,7 +39,7 @@ def cut_short(operation: LogChange, url: str, *arguments: object, at: int | str)
     return code != 0
 
 
-def _main(operation: LogChange, url: str, arguments: tuple[object, ...], at: int | str) -> None:
+def _main(operation: Operation, url: str, arguments: tuple[object, ...], at: int | str) -> None:
     engine = open_engine(url)
     left = at if isinstance(at, int) else -1
 

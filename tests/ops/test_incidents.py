@@ -9,12 +9,12 @@ import pytest
 from sqlalchemy import Connection
 
 from landed import Api, Landed
-from landed.cli import app as door_of_cli
+from landed.cli import app as cli_app
 from landed.effects.store import records as contracts
 from landed.inbox import receipts
 from landed.ops.triage.resolution import ReasonMissingError, ResolutionRequest, decide
-from landed.worker.store import incidents as reviews
-from landed.worker.store import tasks as outbox
+from landed.worker.store import incidents as incident_store
+from landed.worker.store import tasks as task_store
 from tests.support import work_records
 from tests.support.databases import APP_NAME, AppDb, on_sqlite
 from tests.support.internals import ActionRejectedError, all_tasks
@@ -24,7 +24,7 @@ DATABASES = ["postgres"]
 NOTHING = work_records.NO_GUARANTEES
 
 
-def declared(db: AppDb) -> Landed:
+def create_app(db: AppDb) -> Landed:
     landed = Landed(APP_NAME, db.engine)
 
     @landed.effect(
@@ -40,7 +40,7 @@ def pressed(db: AppDb, entry: dict[str, Any], do: str, **more: Any) -> dict[str,
     given = {"reason": "it is in their list", "actor": "ann", "key": f"{entry['id']} {do}"} | more
     given["no_approver"] = any(way.get("needs_approver") for way in entry["actions"])
     press = ResolutionRequest(action=do, seen_us=entry["version"], **given)
-    registry = declared(db).runtime.registry
+    registry = create_app(db).runtime.registry
     return db.transact(lambda conn: decide(db.on(conn), registry, entry["id"], press))
 
 
@@ -50,12 +50,12 @@ def create_unknown_outcome(conn: Connection, db: AppDb) -> None:
     work_records.unknown_effect(db.on(conn), "k", NOTHING)
 
 
-def parked_row(conn: Connection, db: AppDb) -> None:
+def parked_task(conn: Connection, db: AppDb) -> None:
     context = db.app_context
     receipts.store_receipts(context.on(conn), [work_records.new_receipt("evt_1")])
     (id,) = conn.execute(all_tasks.select().where(all_tasks.c.kind == "handler")).scalars()
-    outbox.park(context.on(conn), id, error="KeyError: 'x'", where="paid, in shop.py line 3")
-    review = reviews.NewIncident(
+    task_store.park(context.on(conn), id, error="KeyError: 'x'", where="paid, in shop.py line 3")
+    review = incident_store.NewIncident(
         kind="handler_poison",
         subject_kind="task",
         subject_id=str(id),
@@ -63,7 +63,7 @@ def parked_row(conn: Connection, db: AppDb) -> None:
         owner="o",
         description="",
     )
-    reviews.open_incident(context.on(conn), review)
+    incident_store.open_incident(context.on(conn), review)
 
 
 def test_only_the_first_of_two_concurrent_resolutions_of_an_incident_is_applied(
@@ -94,7 +94,7 @@ def test_only_the_first_of_two_concurrent_resolutions_of_an_incident_is_applied(
 def test_a_retried_incident_stays_listed_as_in_progress_and_reopens_if_the_task_fails_again(
     app_db: AppDb,
 ) -> None:
-    app_db.transact(lambda conn: parked_row(conn, app_db))
+    app_db.transact(lambda conn: parked_task(conn, app_db))
     (entry,) = app_db.incidents()
     assert entry["error"] == {"text": "KeyError: 'x'", "where": "paid, in shop.py line 3"}
     assert pressed(app_db, entry, "retry")["progress"] == {"done": 0, "of": 1, "failed": 0}
@@ -110,10 +110,12 @@ def test_a_retried_incident_stays_listed_as_in_progress_and_reopens_if_the_task_
 
 def parked_again(conn: Connection, db: AppDb) -> None:
     (id,) = conn.execute(all_tasks.select().where(all_tasks.c.kind == "handler")).scalars()
-    outbox.park(db.on(conn), id, error="KeyError: 'x'")
+    task_store.park(db.on(conn), id, error="KeyError: 'x'")
     (review,) = work_records.open_incidents(conn)
     fields = ("kind", "subject_kind", "subject_id", "severity", "owner", "description")
-    reviews.open_incident(db.on(conn), reviews.NewIncident(**{n: review[n] for n in fields}))
+    incident_store.open_incident(
+        db.on(conn), incident_store.NewIncident(**{n: review[n] for n in fields})
+    )
 
 
 @on_sqlite
@@ -125,7 +127,7 @@ async def test_cli_commands_escape_control_characters_when_printing_stored_data(
         assert await app.deliver("paid", {"client_reference_id": reference}) == 200
     for command in ("incidents list", "incidents show evt_1", "explain evt_1"):
         for options in ([], ["--json"]):
-            door_of_cli.run([*command.split(), "--database", app_db.url, *options])
+            cli_app.run([*command.split(), "--database", app_db.url, *options])
             lines = capsys.readouterr().out.split("\n")
             assert any("FORGED" in line for line in lines)
             assert all(line.isprintable() and not line.startswith("FORGED") for line in lines)

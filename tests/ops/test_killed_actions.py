@@ -31,17 +31,17 @@ from tests.system.end_to_end.test_webhook_to_charge import SQLITE_FIRST
 pytestmark = pytest.mark.slow
 
 
-def every(step: int = 1) -> Iterator[int]:
+def kill_points(step: int = 1) -> Iterator[int]:
     """Count the statements at which to kill. The caller stops once an action completes."""
     return itertools.count(0, step)
 
 
 @SQLITE_FIRST
 def test_a_quarantine_release_is_atomic_when_killed_at_any_statement(app_db: AppDb):
-    aside = work_records.new_receipt(
+    receipt = work_records.new_receipt(
         "e", disposition=QuarantinedEvent(QuarantineReason.UNSUPPORTED_TYPE, "v2")
     )
-    (kept,) = app_db.call(receipts.store_receipts, [aside])
+    (kept,) = app_db.call(receipts.store_receipts, [receipt])
     action_id = uuid4()
 
     def decision() -> str:
@@ -55,8 +55,8 @@ def test_a_quarantine_release_is_atomic_when_killed_at_any_statement(app_db: App
             query = select(func.count()).where(all_tasks.c.kind == "handler")
             return conn.execute(query).scalar_one()
 
-    for statement in every():
-        if not killed_actions.cut_short(
+    for statement in kill_points():
+        if not killed_actions.run_and_kill(
             killed_actions.release, app_db.url, kept.receipt_id, action_id, at=statement
         ):
             break
@@ -69,13 +69,13 @@ def test_a_quarantine_release_is_atomic_when_killed_at_any_statement(app_db: App
 
 @SQLITE_FIRST
 def test_an_operator_action_repeated_after_a_process_kill_takes_effect_once(app_db: AppDb):
-    aside = work_records.new_receipt(
+    receipt = work_records.new_receipt(
         "e", disposition=QuarantinedEvent(QuarantineReason.UNSUPPORTED_TYPE, "v2")
     )
-    (kept,) = app_db.call(receipts.store_receipts, [aside])
+    (kept,) = app_db.call(receipts.store_receipts, [receipt])
     action_id = uuid4()
     given = (kept.receipt_id, action_id)
-    assert killed_actions.cut_short(killed_actions.release, app_db.url, *given, at=AFTER)
+    assert killed_actions.run_and_kill(killed_actions.release, app_db.url, *given, at=AFTER)
     again = killed_actions.release(app_db.engine, app_db.app_context, *given)
     assert again.is_repeat
     assert again.after["decision"] == "released"
@@ -93,7 +93,7 @@ def test_retention_leaves_a_row_or_its_marker_when_killed_at_any_statement(app_d
     settle(app_db)
     aged(app_db, days=2)
     for statement in range(1, 1000, 5):
-        if not killed_actions.cut_short(killed_actions.erase, app_db.url, POLICY, at=statement):
+        if not killed_actions.run_and_kill(killed_actions.erase, app_db.url, POLICY, at=statement):
             break
         assert sum(app_db.count(table) for table in (receipt_rows, effect_rows, markers)) == 6
     assert statement > 6, "there were statements to be killed at"
@@ -113,8 +113,8 @@ def empty(request, tmp_path) -> str:
 def test_a_migration_is_atomic_when_killed_at_any_statement(empty: str):
     engine = open_engine(empty)
     schema = None if engine.dialect.name == "sqlite" else SCHEMA
-    for statement in every(9):
-        if not killed_actions.cut_short(killed_actions.migrate, empty, at=statement):
+    for statement in kill_points(9):
+        if not killed_actions.run_and_kill(killed_actions.migrate, empty, at=statement):
             break
         names = [
             name for name in inspect(engine).get_table_names(schema) if name.startswith(PREFIX)

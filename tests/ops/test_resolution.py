@@ -14,7 +14,7 @@ from sqlalchemy import Connection, func, select, update
 from sqlalchemy.orm import Session
 
 from landed import ReceivedEvent
-from landed.cli import app as door_of_cli
+from landed.cli import app as cli_app
 from landed.effects.rules.states import (
     HALTING,
     TERMINAL,
@@ -33,10 +33,10 @@ from landed.ops.triage import effect_actions
 from landed.ops.triage.incident_text import KIND_OF, KINDS, RESOLUTIONS
 from landed.ops.triage.resolution import ResolutionRequest, decide
 from landed.providers import StandardWebhooks
-from landed.worker.store import incidents as reviews
+from landed.worker.store import incidents as incident_store
 from landed.worker.store import pauses
-from landed.worker.store import tasks as outbox
-from tests.ops.test_incidents import declared, parked_row
+from landed.worker.store import tasks as task_store
+from tests.ops.test_incidents import create_app, parked_task
 from tests.support import work_records
 from tests.support.databases import AppDb
 from tests.support.internals import all_tasks, finished_tasks, incidents
@@ -46,16 +46,16 @@ from tests.support.internals import tasks as task_rows
 
 DATABASES = ["sqlite"]
 NOTHING = work_records.NO_GUARANTEES
-Make = Callable[[Connection, AppDb], object]
+Setup = Callable[[Connection, AppDb], object]
 
 
 # --- Setups for each stuck state
 
 
-def effect_after(*responses: Any, contract: Any = NOTHING, **delays: Any) -> Make:
+def effect_after(*responses: Any, contract: Any = NOTHING, **delays: Any) -> Setup:
     """Return a setup for an effect whose attempts had these outcomes. By default, its API has no guarantees."""
 
-    def make(conn: Connection, db: AppDb) -> Any:
+    def set_up(conn: Connection, db: AppDb) -> Any:
         context = db.app_context
         contracts.register(context.on(conn), work_records.API, contract)
         id = effects.request(
@@ -66,17 +66,17 @@ def effect_after(*responses: Any, contract: Any = NOTHING, **delays: Any) -> Mak
             work_records.run_attempt(context.on(conn), id, response, contract, reported)
         return effect_actions.EffectToChange(id, contract, work_records.DELAYS)
 
-    return make
+    return set_up
 
 
-def by_hand(conn: Connection, db: AppDb, make: Make, operation: Any, **more: Any) -> Any:
-    target = make(conn, db)
+def by_hand(conn: Connection, db: AppDb, set_up: Setup, operation: Any, **more: Any) -> Any:
+    target = set_up(conn, db)
     action = actions.Action(action_id=db.app_context.new_id(), actor="bob", reason="their list")
     operation(db.on(conn), action, target, **more)
     return target
 
 
-def did_not_happen(conn: Connection, db: AppDb) -> Any:
+def marked_not_executed(conn: Connection, db: AppDb) -> Any:
     unknown = effect_after(Ambiguous("reset"))
     output = {"was_executed": False, "evidence": "their list"}
     return by_hand(conn, db, unknown, effect_actions.resolve_manually, **output)
@@ -90,12 +90,14 @@ def mismatched(conn: Connection, db: AppDb) -> None:
         "severity": "warning",
         "description": "x",
     }
-    reviews.open_incident(db.on(conn), reviews.NewIncident(kind="arguments_mismatch", **subject))
+    incident_store.open_incident(
+        db.on(conn), incident_store.NewIncident(kind="arguments_mismatch", **subject)
+    )
 
 
-def contradicted(make: Make) -> Make:
+def contradicted(set_up: Setup) -> Setup:
     def contradict(conn: Connection, db: AppDb) -> None:
-        effect = work_records.read_effect(conn, make(conn, db).effect_id)  # type: ignore[attr-defined]
+        effect = work_records.read_effect(conn, set_up(conn, db).effect_id)  # type: ignore[attr-defined]
         state_changes.report_contradiction(
             db.on(conn), effect, "their event reports that it was executed"
         )
@@ -108,42 +110,44 @@ def duplicated(conn: Connection, db: AppDb) -> None:
     state_changes.report_duplicate(db.on(conn), work_records.read_effect(conn, id), 2)
 
 
-def row_that(kind: str, of: str, state: str) -> Make:
+def failed_task(kind: str, of: str, state: str) -> Setup:
     """Return a setup for a failed task of the kind ``of``, with an incident of ``kind``."""
 
-    def make(conn: Connection, db: AppDb) -> None:
+    def set_up(conn: Connection, db: AppDb) -> None:
         context = db.app_context
         if of == "done":
             effect_after(Success(b"", None, "200"), done_handlers=("collect.done",))(conn, db)
         elif of == "handler":
             receipts.store_receipts(context.on(conn), [work_records.new_receipt("evt_1")])
         else:
-            message = outbox.NewTask(kind=of, function="bus", key="m", type="paid", body=b"{}")
-            outbox.add(context.on(conn), [message])
+            message = task_store.NewTask(kind=of, function="bus", key="m", type="paid", body=b"{}")
+            task_store.add(context.on(conn), [message])
         is_it = all_tasks.c.kind == of
         (id,) = conn.execute(select(all_tasks.c.task_id).where(is_it)).scalars()
         if state == "queued":
-            outbox.record_failure(conn, id, "no function for it")
+            task_store.record_failure(conn, id, "no function for it")
         else:
             is_skipping = state == "cancelled"
-            outbox.park(context.on(conn), id, error="KeyError", is_skipping=is_skipping)
+            task_store.park(context.on(conn), id, error="KeyError", is_skipping=is_skipping)
         reported = {
             "subject_kind": "task",
             "subject_id": str(id),
             "severity": "warning",
             "description": "",
         }
-        reviews.open_incident(context.on(conn), reviews.NewIncident(kind=kind, **reported))
+        incident_store.open_incident(
+            context.on(conn), incident_store.NewIncident(kind=kind, **reported)
+        )
 
-    return make
-
-
-def set_aside(conn: Connection, db: AppDb) -> None:
-    aside = QuarantinedEvent(QuarantineReason.UNSUPPORTED_TYPE, "new")
-    receipts.store_receipts(db.on(conn), [work_records.new_receipt("e", disposition=aside)])
+    return set_up
 
 
-def two_contents(conn: Connection, db: AppDb) -> None:
+def quarantined_event(conn: Connection, db: AppDb) -> None:
+    disposition = QuarantinedEvent(QuarantineReason.UNSUPPORTED_TYPE, "new")
+    receipts.store_receipts(db.on(conn), [work_records.new_receipt("e", disposition=disposition)])
+
+
+def conflicting_payloads(conn: Connection, db: AppDb) -> None:
     for data in (b'{"cents": 1}', b'{"cents": 2}'):
         receipts.store_receipts(db.on(conn), [work_records.new_receipt("e", data)])
 
@@ -157,16 +161,19 @@ def no_worker(conn: Connection, db: AppDb) -> None:
     conn.execute(update(task_rows).values(ready_at=1))
 
 
-SPENT = replace(NOTHING, max_attempts=1)
-MADE: Final[dict[str, tuple[str, Make]]] = {
+ONE_ATTEMPT = replace(NOTHING, max_attempts=1)
+STUCK_STATES: Final[dict[str, tuple[str, Setup]]] = {
     "effect unknown": ("unknown_outcome", effect_after(Ambiguous("reset"))),
     **{
         f"effect unknown, {halt}": (halt.value, effect_after(Ambiguous("bug", halt=halt)))
         for halt in HALTING
     },
-    "effect parked": ("absent", did_not_happen),
-    "effect parked, never sent": ("not_executed", effect_after(NotSent("refused"), contract=SPENT)),
-    "effect parked, with proof": ("late_success", contradicted(did_not_happen)),
+    "effect parked": ("absent", marked_not_executed),
+    "effect parked, never sent": (
+        "not_executed",
+        effect_after(NotSent("refused"), contract=ONE_ATTEMPT),
+    ),
+    "effect parked, with proof": ("late_success", contradicted(marked_not_executed)),
     "effect rejected": ("rejected", effect_after(RejectedByApi(b"", "402"))),
     "effect rejected, with proof": (
         "contradiction",
@@ -174,25 +181,31 @@ MADE: Final[dict[str, tuple[str, Make]]] = {
     ),
     "effect confirmed, twice": ("duplicate", duplicated),
     "effect pending, with other parameters": ("arguments_mismatch", mismatched),
-    "outbox parked": ("failing", parked_row),
-    "outbox parked, of an effect": ("unsettled", row_that("handler_poison", "done", "parked")),
-    "outbox parked, of a bus": ("undelivered", row_that("publisher_parked", "message", "parked")),
-    "outbox queued, of a bus": ("redelivering", row_that("publisher_failing", "message", "queued")),
+    "outbox parked": ("failing", parked_task),
+    "outbox parked, of an effect": ("unsettled", failed_task("handler_poison", "done", "parked")),
+    "outbox parked, of a bus": (
+        "undelivered",
+        failed_task("publisher_parked", "message", "parked"),
+    ),
+    "outbox queued, of a bus": (
+        "redelivering",
+        failed_task("publisher_failing", "message", "queued"),
+    ),
     "outbox cancelled, of a bus": (
         "skipped",
-        row_that("publisher_skipped", "message", "cancelled"),
+        failed_task("publisher_skipped", "message", "cancelled"),
     ),
     "outbox queued, without a function": (
         "unregistered",
-        row_that("unregistered", "handler", "queued"),
+        failed_task("unregistered", "handler", "queued"),
     ),
     "outbox queued, with another payload": (
         "unreadable",
-        row_that("unreadable", "handler", "queued"),
+        failed_task("unreadable", "handler", "queued"),
     ),
-    "outbox queued, without a key": ("no_key", row_that("no_key", "handler", "queued")),
-    "quarantine open": ("quarantined", set_aside),
-    "review open": ("conflict", two_contents),
+    "outbox queued, without a key": ("no_key", failed_task("no_key", "handler", "queued")),
+    "quarantine open": ("quarantined", quarantined_event),
+    "review open": ("conflict", conflicting_payloads),
     "queue stopped": ("stopped", stopped),
     "schedule due": ("no_worker", no_worker),
 }
@@ -202,7 +215,7 @@ ENDS_BY_ITSELF: Final = {
     *("outbox queued", "review retrying"),
 }
 """The states that a worker or an awaited response ends."""
-OVER: Final = {
+FINAL_STATES: Final = {
     *("outbox done", "outbox cancelled", "quarantine released", "quarantine rejected"),
     "review closed",
 }
@@ -226,9 +239,11 @@ def test_every_incident_kind_and_stuck_work_state_has_a_resolution_test_case() -
         "effect": states_of(effect_rows, "state") - set(TERMINAL),
     }
     states = {f"{table} {state}" for table, found in tables.items() for state in found}
-    assert states == {name for name in {*MADE, *ENDS_BY_ITSELF, *OVER} if name in states}
-    assert {*ENDS_BY_ITSELF, *OVER} <= states
-    assert not (ENDS_BY_ITSELF | OVER) & set(MADE)
+    assert states == {
+        name for name in {*STUCK_STATES, *ENDS_BY_ITSELF, *FINAL_STATES} if name in states
+    }
+    assert {*ENDS_BY_ITSELF, *FINAL_STATES} <= states
+    assert not (ENDS_BY_ITSELF | FINAL_STATES) & set(STUCK_STATES)
     # The dashboard's tests cover device queues, and inbox/test_broker.py covers broker outages.
     elsewhere = {"device", "broker_unavailable", "database_restored", "lost_events"}
     elsewhere |= {"projection_stopped", "projection_stalled"}  # in test_projections.py
@@ -238,33 +253,33 @@ def test_every_incident_kind_and_stuck_work_state_has_a_resolution_test_case() -
     elsewhere |= {"task_overdue", "task_held_back", "task_never_finishes"}
     elsewhere |= {"catch_up_failed"}  # in test_catch_up.py
     elsewhere |= {"unknown_request"}  # in test_unknown_requests.py
-    assert {kind for kind, _ in MADE.values()} == set(KINDS) - elsewhere
+    assert {kind for kind, _ in STUCK_STATES.values()} == set(KINDS) - elsewhere
     for kind in KINDS.values():
-        assert len({RESOLUTIONS[way.action] for way in kind.actions}) == len(kind.actions)
+        assert len({RESOLUTIONS[option.action] for option in kind.actions}) == len(kind.actions)
     assert {reason.value for reason in QuarantineReason} <= set(KIND_OF)
 
 
 @pytest.fixture
-def program(app_db: AppDb, monkeypatch: pytest.MonkeyPatch) -> Any:
-    """Return an application that commands can load as ``ways_out:landed``."""
-    module = ModuleType("ways_out")
-    landed = module.landed = declared(app_db)  # type: ignore[attr-defined]
+def app(app_db: AppDb, monkeypatch: pytest.MonkeyPatch) -> Any:
+    """Return an application that commands can load as ``resolved_app:landed``."""
+    module = ModuleType("resolved_app")
+    landed = module.landed = create_app(app_db)  # type: ignore[attr-defined]
 
     @landed.webhooks(StandardWebhooks(name="shop")).on("invoice.finalized")
     def bill(event: ReceivedEvent, db: Session) -> None:
         raise AssertionError("no worker runs here")
 
-    monkeypatch.setitem(__import__("sys").modules, "ways_out", module)
+    monkeypatch.setitem(__import__("sys").modules, "resolved_app", module)
     return landed
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("state", sorted(MADE))
+@pytest.mark.parametrize("state", sorted(STUCK_STATES))
 def test_work_in_any_stuck_state_is_listed_as_an_incident_with_actions_that_resolve_it(
-    app_db: AppDb, state: str, program: Any
+    app_db: AppDb, state: str, app: Any
 ) -> None:
-    kind, make = MADE[state]
-    app_db.transact(lambda conn: make(conn, app_db))
+    kind, set_up = STUCK_STATES[state]
+    app_db.transact(lambda conn: set_up(conn, app_db))
     (entry,) = app_db.incidents()
     assert entry["kind"] == kind
     command = shlex.split(entry["command"].replace("…", "in their list"))
@@ -273,36 +288,38 @@ def test_work_in_any_stuck_state_is_listed_as_an_incident_with_actions_that_reso
         assert (entry["actions"], command[1]) == ([], "worker")
         return
     assert entry["actions"]
-    for way in entry["actions"]:
-        with pytest.raises(TakenBackError):
-            app_db.transact(lambda conn, do=way["action"]: press(conn, app_db, program, entry, do))
+    for option in entry["actions"]:
+        with pytest.raises(RollbackError):
+            app_db.transact(
+                lambda conn, action=option["action"]: try_action(conn, app_db, app, entry, action)
+            )
     if command[1] != "incidents":
-        assert door_of_cli.run([*command[1:3], "--help"]) == 0
+        assert cli_app.run([*command[1:3], "--help"]) == 0
         command = ["landed", "incidents", "resolve", entry["id"], "discard", "--reason", "why not"]
-    assert door_of_cli.run([*command[1:], "--app", "ways_out:landed"]) == 0
+    assert cli_app.run([*command[1:], "--app", "resolved_app:landed"]) == 0
     assert all(one.get("progress") for one in app_db.incidents())
 
 
-class TakenBackError(Exception):
+class RollbackError(Exception):
     """Rolls an action back, so that the next one can be tried on the same incident."""
 
 
-def press(conn: Connection, db: AppDb, program: Any, entry: dict[str, Any], do: str) -> None:
+def try_action(conn: Connection, db: AppDb, app: Any, entry: dict[str, Any], action: str) -> None:
     """Apply an action, check that it ends the incident or makes work due, and roll it back."""
-    option = next(option for option in entry["actions"] if option["action"] == do)
+    option = next(option for option in entry["actions"] if option["action"] == action)
     approver = "bob" if option.get("needs_approver") else None
-    wish = ResolutionRequest(
+    resolution = ResolutionRequest(
         approver=approver,
-        action=do,
+        action=action,
         reason="in their list",
         actor="ann",
-        key=do,
+        key=action,
         seen_us=entry["version"],
     )
-    now = decide(db.on(conn), program.runtime.registry, entry["id"], wish)
+    now = decide(db.on(conn), app.runtime.registry, entry["id"], resolution)
     if not now.get("ended"):
         assert now["progress"] == {"done": 0, "of": 1, "failed": 0}
         soon_us = db.on(conn).now_us() + 60_000_000  # before an unknown outcome's periodic check
         due = select(func.count()).select_from(task_rows).where(task_rows.c.ready_at < soon_us)
         assert conn.execute(due).scalar_one() > 0
-    raise TakenBackError
+    raise RollbackError

@@ -10,8 +10,8 @@ from landed.effects.store import state_changes
 from landed.inbox import receipts
 from landed.inbox.classification import QuarantinedEvent, QuarantineReason
 from landed.ops.data import erasure, retention
-from landed.worker.store import incidents as reviews
-from landed.worker.store import tasks as outbox
+from landed.worker.store import incidents as incident_store
+from landed.worker.store import tasks as task_store
 from landed.worker.transaction.sessions import Cause
 from tests.ops import killed_actions
 from tests.support import work_records
@@ -65,7 +65,7 @@ def handled_event(db, id="e", key="invoice/1", **more):
             select(all_tasks.c.task_id).where(all_tasks.c.cause_id == kept.receipt_id)
         )
         done = rows.scalars().all()
-        outbox.mark_delivered(db.on(conn), dict.fromkeys(done, ""))
+        task_store.mark_delivered(db.on(conn), dict.fromkeys(done, ""))
         return kept.receipt_id, requested.effect_id
 
     return db.transact(work)
@@ -132,9 +132,9 @@ def test_retention_keeps_unfinished_events_and_effects_and_those_with_open_incid
         )
         work_records.run_attempt(app_context.on(conn), requested.effect_id, Ambiguous("reset"))
         for kind, id in (("receipt", reviewed[0]), ("effect", reviewed[1])):
-            reviews.open_incident(
+            incident_store.open_incident(
                 app_context.on(conn),
-                reviews.NewIncident(
+                incident_store.NewIncident(
                     kind="look",
                     subject_kind=kind,
                     subject_id=str(id),

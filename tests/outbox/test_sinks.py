@@ -35,7 +35,7 @@ MESSAGE = OutgoingMessage(
 )
 
 
-class Hand:
+class FakeClock:
     """A clock that only the test moves."""
 
     def __init__(self) -> None:
@@ -125,12 +125,12 @@ def options(request):
 async def test_every_http_sink_attempt_has_the_same_id_and_body_and_a_fresh_valid_signature(
     options,
 ):
-    hand = Hand()
+    clock = FakeClock()
     async with serving(lambda n: status(204 if n == 4 else 500)) as server:
-        sink = HttpSink(server.url, keys=(OLD, NEW), clock=hand, options=options)
+        sink = HttpSink(server.url, keys=(OLD, NEW), clock=clock, options=options)
         for _ in range(5):
             handed = await sink.send(MESSAGE)
-            hand.now_ms += 10_000
+            clock.now_ms += 10_000
         await sink.close()
     assert handed == Delivered({"status": 204})
     assert {r.headers["webhook-id"][0] for r in server.requests} == {"0190-m1"}

@@ -18,7 +18,7 @@ def test_a_sink_is_stuck_only_if_one_call_is_a_minute_overdue(simulate, call_s, 
             time.sleep(call_s)
             return Delivered()
 
-    async def story(fleet: Fleet) -> None:
+    async def scenario(fleet: Fleet) -> None:
         process = Process(fleet)
         fleet.processes.append(process)
         bus = process.landed.outbox("bus", SlowSink(), timeout=20, retries=2)
@@ -31,4 +31,4 @@ def test_a_sink_is_stuck_only_if_one_call_is_a_minute_overdue(simulate, call_s, 
         assert ("worker.stuck" in events) == is_stuck
         assert await fleet.incidents() == []  # the wait for the thread has used no retry
 
-    simulate(story)
+    simulate(scenario)

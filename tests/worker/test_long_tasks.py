@@ -13,7 +13,7 @@ EACH_KIND = pytest.mark.parametrize("kind", ["def", "async def"])
 
 @EACH_KIND
 def test_a_long_task_runs_once_with_the_defaults(simulate, kind):
-    async def story(fleet: Fleet) -> None:
+    async def scenario(fleet: Fleet) -> None:
         await fleet.start()
         await fleet.start()
         await fleet.begin(kind, 1, seconds=70)
@@ -24,12 +24,12 @@ def test_a_long_task_runs_once_with_the_defaults(simulate, kind):
         assert (await fleet.status(kind, 1)).state == "done"
         assert await fleet.incidents() == []
 
-    simulate(story)
+    simulate(scenario)
 
 
 @EACH_KIND
 def test_the_task_of_a_killed_worker_starts_again_within_15_seconds(simulate, kind):
-    async def story(fleet: Fleet) -> None:
+    async def scenario(fleet: Fleet) -> None:
         first = await fleet.start()
         await fleet.begin(kind, 1, seconds=40)
         await fleet.start()
@@ -38,12 +38,12 @@ def test_the_task_of_a_killed_worker_starts_again_within_15_seconds(simulate, ki
         assert fleet.steps == {1: ["start", "start"]}
         assert (await fleet.status(kind, 1)).failures == 1
 
-    simulate(story)
+    simulate(scenario)
 
 
 @pytest.mark.parametrize("kind", ["async def", "catching"])
 def test_an_overdue_async_function_is_cancelled_and_retried(simulate, kind):
-    async def story(fleet: Fleet) -> None:
+    async def scenario(fleet: Fleet) -> None:
         await fleet.start()
         await fleet.begin(kind, 1, seconds=15)
         await asyncio.sleep(30)
@@ -51,12 +51,12 @@ def test_an_overdue_async_function_is_cancelled_and_retried(simulate, kind):
         (incident,) = await fleet.incidents()
         assert "exceeded its timeout of 10 s" in str(incident["error"])
 
-    simulate(story, timeout=10, retries=1)
+    simulate(scenario, timeout=10, retries=1)
 
 
 @pytest.mark.parametrize("end", ["return", "exception", "kill"])
 def test_an_overdue_thread_frees_its_slot_and_has_an_incident_until_it_ends(simulate, end):
-    async def story(fleet: Fleet) -> None:
+    async def scenario(fleet: Fleet) -> None:
         first = await fleet.start(concurrency=1)
         await fleet.begin("def", 1, seconds=60)
         await fleet.begin("def", 2, seconds=0)
@@ -74,11 +74,11 @@ def test_an_overdue_thread_frees_its_slot_and_has_an_incident_until_it_ends(simu
         assert fleet.steps[1] == ["start", *later_steps[end]]
         assert await fleet.incidents() == []
 
-    simulate(story, timeout=20)
+    simulate(scenario, timeout=20)
 
 
 def test_an_overdue_thread_still_counts_against_the_concurrency_of_its_function(simulate):
-    async def story(fleet: Fleet) -> None:
+    async def scenario(fleet: Fleet) -> None:
         await fleet.start()
         await fleet.start()
         await fleet.begin("def", 1, seconds=40)
@@ -88,23 +88,23 @@ def test_an_overdue_thread_still_counts_against_the_concurrency_of_its_function(
         await asyncio.sleep(6)
         assert fleet.steps == {1: ["start", "end"], 2: ["start", "end"]}
 
-    simulate(story, timeout=10, concurrency=1)
+    simulate(scenario, timeout=10, concurrency=1)
 
 
 def test_a_long_task_does_not_hold_up_other_functions(simulate):
-    async def story(fleet: Fleet) -> None:
+    async def scenario(fleet: Fleet) -> None:
         await fleet.start()
         await fleet.begin("def", 1, seconds=600)
         fleet.enqueue("atomic", 2, seconds=0)
         await asyncio.sleep(7)
         assert (await fleet.status("atomic", 2)).state == "done"
 
-    simulate(story)
+    simulate(scenario)
 
 
 @pytest.mark.parametrize("simulate", ["postgres"], indirect=True)
 def test_atomic_functions_run_although_hanging_tasks_hold_every_shared_slot(simulate):
-    async def story(fleet: Fleet) -> None:
+    async def scenario(fleet: Fleet) -> None:
         await fleet.start()
         for key in range(7):
             await fleet.begin("def", key, seconds=600)
@@ -113,13 +113,13 @@ def test_atomic_functions_run_although_hanging_tasks_hold_every_shared_slot(simu
         await asyncio.sleep(7)
         assert (await fleet.status("atomic", 8)).state == "done"
 
-    simulate(story)
+    simulate(scenario)
 
 
 @pytest.mark.parametrize("simulate", ["sqlite"], indirect=True)
 @EACH_KIND
 def test_on_sqlite_long_tasks_take_turns(simulate, kind):
-    async def story(fleet: Fleet) -> None:
+    async def scenario(fleet: Fleet) -> None:
         await fleet.start()
         await fleet.begin("def", 1, seconds=30)
         fleet.enqueue(kind, 2, seconds=0)
@@ -128,11 +128,11 @@ def test_on_sqlite_long_tasks_take_turns(simulate, kind):
         await asyncio.sleep(6)
         assert fleet.steps == {1: ["start", "end"], 2: ["start", "end"]}
 
-    simulate(story)
+    simulate(scenario)
 
 
 def test_a_task_that_was_claimed_behind_a_long_one_is_left_to_another_worker(simulate):
-    async def story(fleet: Fleet) -> None:
+    async def scenario(fleet: Fleet) -> None:
         await fleet.start(concurrency=1)
         await fleet.begin("def", 1, seconds=600)
         fleet.enqueue("def", 2, seconds=0)
@@ -142,13 +142,13 @@ def test_a_task_that_was_claimed_behind_a_long_one_is_left_to_another_worker(sim
         await asyncio.sleep(12)
         assert fleet.steps == {1: ["start"], 2: ["start", "end"]}
 
-    simulate(story)
+    simulate(scenario)
 
 
 @pytest.mark.parametrize("simulate", ["sqlite"], indirect=True)  # a freeze keeps an advisory lock
 @pytest.mark.parametrize("fails", [False, True])
 def test_after_a_takeover_a_late_return_counts_and_a_late_failure_starts_nothing(simulate, fails):
-    async def story(fleet: Fleet) -> None:
+    async def scenario(fleet: Fleet) -> None:
         first = await fleet.start()
         await fleet.begin("def", 1, seconds=30)
         fleet.machine.pause(first.host.name)
@@ -160,11 +160,11 @@ def test_after_a_takeover_a_late_return_counts_and_a_late_failure_starts_nothing
         assert fleet.steps == {1: ["start", "start", "fail" if fails else "end"]}
         assert (await fleet.status("def", 1)).state == ("running" if fails else "done")
 
-    simulate(story)
+    simulate(scenario)
 
 
 def test_an_effect_whose_thread_returns_after_its_timeout_is_confirmed(simulate):
-    async def story(fleet: Fleet) -> None:
+    async def scenario(fleet: Fleet) -> None:
         await fleet.start()
         await fleet.begin("def effect", 1, seconds=40)
         await asyncio.sleep(35)
@@ -173,4 +173,4 @@ def test_an_effect_whose_thread_returns_after_its_timeout_is_confirmed(simulate)
         assert (await fleet.status("def effect", 1)).state == "confirmed"
         assert (fleet.steps, await fleet.incidents()) == ({1: ["start", "end"]}, [])
 
-    simulate(story)
+    simulate(scenario)

@@ -25,7 +25,7 @@ async def lose_workers(fleet: Fleet, count: int) -> None:
 
 @pytest.mark.parametrize("kind", ["atomic", "def"])
 def test_the_third_lost_worker_opens_an_incident_that_a_success_closes(simulate, kind):
-    async def story(fleet: Fleet) -> None:
+    async def scenario(fleet: Fleet) -> None:
         fleet.enqueue(kind, 1, seconds=20)
         await lose_workers(fleet, 3)
         assert fleet.count_incidents() == 0  # only the next claim finds the third loss
@@ -41,22 +41,22 @@ def test_the_third_lost_worker_opens_an_incident_that_a_success_closes(simulate,
         assert (await fleet.status(kind, 1)).state == "done"
         assert (await fleet.incidents(), fleet.count_incidents()) == ([], 1)
 
-    simulate(story)
+    simulate(scenario)
 
 
 def test_the_incident_opens_while_its_task_waits_behind_another_suspect(simulate):
-    async def story(fleet: Fleet) -> None:
+    async def scenario(fleet: Fleet) -> None:
         for key in (1, 2):
             fleet.enqueue("limited", key, seconds=20)
         await lose_workers(fleet, 4)  # the last two each run one of the tasks
         (incident,) = await fleet.incidents()
         assert "landed pause" in incident["description"]
 
-    simulate(story, retries=0)
+    simulate(scenario, retries=0)
 
 
 def test_a_task_without_retries_gets_only_the_incident_that_stops_it(simulate):
-    async def story(fleet: Fleet) -> None:
+    async def scenario(fleet: Fleet) -> None:
         fleet.enqueue("limited", 1, seconds=20)
         await lose_workers(fleet, 3)
         await fleet.start()
@@ -65,11 +65,11 @@ def test_a_task_without_retries_gets_only_the_incident_that_stops_it(simulate):
         assert "retries have stopped" in incident["description"]
         assert fleet.count_incidents() == 1
 
-    simulate(story, retries=0)
+    simulate(scenario, retries=0)
 
 
 def test_a_task_that_then_keeps_failing_gets_the_usual_incident(simulate):
-    async def story(fleet: Fleet) -> None:
+    async def scenario(fleet: Fleet) -> None:
         fleet.enqueue("async def", 1, seconds=20)
         await lose_workers(fleet, 3)
         await fleet.start()
@@ -77,4 +77,4 @@ def test_a_task_that_then_keeps_failing_gets_the_usual_incident(simulate):
         (incident,) = await fleet.incidents()
         assert "keeps retrying for three days" in incident["description"]
 
-    simulate(story, timeout=2, backoff=0)
+    simulate(scenario, timeout=2, backoff=0)

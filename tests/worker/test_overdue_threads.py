@@ -40,7 +40,7 @@ def count_starts(fleet: Fleet) -> int:
 
 
 def test_a_task_that_hangs_once_succeeds_in_the_same_worker(simulate):
-    async def story(fleet: Fleet) -> None:
+    async def scenario(fleet: Fleet) -> None:
         await fleet.start()
         await fleet.begin("limited", 1, seconds=FOREVER_S)
         fleet.recovered.add(1)
@@ -48,12 +48,12 @@ def test_a_task_that_hangs_once_succeeds_in_the_same_worker(simulate):
         assert (await fleet.status("limited", 1)).state == "done"
         assert await fleet.incidents() == []
 
-    simulate(story, timeout=2)
+    simulate(scenario, timeout=2)
 
 
 @pytest.mark.parametrize("end", ["success", "failure"])
 def test_a_task_with_two_overdue_threads_waits_until_one_ends(simulate, end):
-    async def story(fleet: Fleet) -> None:
+    async def scenario(fleet: Fleet) -> None:
         await fleet.start()
         await fleet.begin("limited", 1, seconds=40)
         await asyncio.sleep(20)
@@ -70,14 +70,14 @@ def test_a_task_with_two_overdue_threads_waits_until_one_ends(simulate, end):
         assert await read_summaries(fleet) == ([] if end == "success" else [HELD_BACK])
         assert fleet.count_incidents() == 1
 
-    simulate(story, timeout=2, backoff=1)
+    simulate(scenario, timeout=2, backoff=1)
 
 
 @pytest.mark.parametrize(("is_computing", "threads"), [(False, 3), (True, 2)])
 def test_successes_of_its_function_earn_a_waiting_task_one_more_thread(
     simulate, is_computing, threads
 ):
-    async def story(fleet: Fleet) -> None:
+    async def scenario(fleet: Fleet) -> None:
         fleet.computing.update([0] if is_computing else [])
         await fleet.start()
         await fleet.begin("limited", 0, seconds=FOREVER_S)
@@ -86,7 +86,7 @@ def test_successes_of_its_function_earn_a_waiting_task_one_more_thread(
             await fleet.begin("limited", key, seconds=0)
         assert fleet.steps[0] == ["start"] * threads
 
-    simulate(story, timeout=2, backoff=1)
+    simulate(scenario, timeout=2, backoff=1)
 
 
 @pytest.mark.slow
@@ -105,7 +105,7 @@ def test_successes_of_its_function_earn_a_waiting_task_one_more_thread(
 def test_a_function_stops_at_its_limit_of_threads_and_others_continue(
     simulate, kind, is_computing, pool_size, threads
 ):
-    async def story(fleet: Fleet) -> None:
+    async def scenario(fleet: Fleet) -> None:
         keys = range(threads + 4)
         fleet.computing.update(keys if is_computing else [])
         for key in keys:
@@ -123,13 +123,16 @@ def test_a_function_stops_at_its_limit_of_threads_and_others_continue(
         assert await fleet.incidents() == []
 
     simulate(
-        story, timeout=1, pool_size=pool_size, engine_options={"pool_size": 18, "max_overflow": 0}
+        scenario,
+        timeout=1,
+        pool_size=pool_size,
+        engine_options={"pool_size": 18, "max_overflow": 0},
     )
 
 
 @pytest.mark.parametrize("kind", ["limited", "retried effect"])
 def test_work_resumes_in_the_same_worker_after_an_outage_whose_calls_never_end(simulate, kind):
-    async def story(fleet: Fleet) -> None:
+    async def scenario(fleet: Fleet) -> None:
         keys = range(40)
         for key in keys:
             fleet.enqueue(kind, key, seconds=FOREVER_S)
@@ -141,7 +144,7 @@ def test_work_resumes_in_the_same_worker_after_an_outage_whose_calls_never_end(s
         assert {fleet.steps[key][-1] for key in keys} == {"end"}
         assert await fleet.incidents() == []
 
-    simulate(story, timeout=1, pool_size=LARGE_POOL)
+    simulate(scenario, timeout=1, pool_size=LARGE_POOL)
 
 
 @pytest.mark.parametrize("simulate", ["postgres"], indirect=True)
@@ -150,7 +153,7 @@ def test_work_resumes_in_the_same_worker_after_an_outage_whose_calls_never_end(s
 def test_four_hanging_first_attempts_leave_one_slot_until_a_success(
     simulate, kind, attempts, hanging, slots
 ):
-    async def story(fleet: Fleet) -> None:
+    async def scenario(fleet: Fleet) -> None:
         for key in range(hanging):
             fleet.enqueue(kind, key, seconds=FOREVER_S)
         await fleet.start()
@@ -164,12 +167,12 @@ def test_four_hanging_first_attempts_leave_one_slot_until_a_success(
         await asyncio.sleep(3.5)
         assert all(key in fleet.steps for key in healthy)
 
-    simulate(story, timeout=4, backoff=1)
+    simulate(scenario, timeout=4, backoff=1)
 
 
 @pytest.mark.parametrize("simulate", ["postgres"], indirect=True)
 def test_calls_that_end_soon_after_their_timeout_delay_a_healthy_task_little(simulate):
-    async def story(fleet: Fleet) -> None:
+    async def scenario(fleet: Fleet) -> None:
         for key in range(20):
             fleet.enqueue("limited", key, seconds=4)
         await fleet.start()
@@ -177,12 +180,12 @@ def test_calls_that_end_soon_after_their_timeout_delay_a_healthy_task_little(sim
         await asyncio.sleep(20)
         assert fleet.steps[20] == ["start", "end"]
 
-    simulate(story, timeout=2)
+    simulate(scenario, timeout=2)
 
 
 @pytest.mark.slow
 def test_a_hang_of_three_minutes_opens_no_incident_with_the_default_timeout(simulate):
-    async def story(fleet: Fleet) -> None:
+    async def scenario(fleet: Fleet) -> None:
         await fleet.start()
         await fleet.begin("atomic", 1, seconds=180)
         await asyncio.sleep(170)
@@ -192,7 +195,7 @@ def test_a_hang_of_three_minutes_opens_no_incident_with_the_default_timeout(simu
         assert (await fleet.status("atomic", 1)).state == "done"
         assert fleet.count_incidents() == 0
 
-    simulate(story)
+    simulate(scenario)
 
 
 @pytest.mark.slow
@@ -201,7 +204,7 @@ def test_a_hang_of_three_minutes_opens_no_incident_with_the_default_timeout(simu
 def test_tenants_whose_calls_hang_stall_only_themselves(simulate, kind, backlog):
     """Their backlog is left alone, and a worker without overdue threads finishes it."""
 
-    async def story(fleet: Fleet) -> None:
+    async def scenario(fleet: Fleet) -> None:
         for key in range(backlog):
             with activate(f"hanging-{key % 2}"):
                 fleet.enqueue(kind, key, seconds=FOREVER_S)
@@ -229,7 +232,7 @@ def test_tenants_whose_calls_hang_stall_only_themselves(simulate, kind, backlog)
         assert await fleet.incidents() == []
 
     simulate(
-        story,
+        scenario,
         timeout=2,
         pool_size=LARGE_POOL,
         tenants=TENANTS,
@@ -238,7 +241,7 @@ def test_tenants_whose_calls_hang_stall_only_themselves(simulate, kind, backlog)
 
 @pytest.mark.slow
 def test_held_back_effects_open_an_incident_and_are_sent_after_a_restart(simulate):
-    async def story(fleet: Fleet) -> None:
+    async def scenario(fleet: Fleet) -> None:
         fleet.computing.update(range(8))
         for key in range(8):
             fleet.enqueue("retried effect", key, seconds=FOREVER_S)
@@ -257,11 +260,11 @@ def test_held_back_effects_open_an_incident_and_are_sent_after_a_restart(simulat
         assert [fleet.steps[key][-1] for key in range(12)] == ["end"] * 12
         assert await fleet.incidents() == []
 
-    simulate(story)
+    simulate(scenario)
 
 
 def test_a_tenant_that_holds_half_of_the_pool_stalls_only_itself(simulate):
-    async def story(fleet: Fleet) -> None:
+    async def scenario(fleet: Fleet) -> None:
         with activate("hanging"):
             for key in range(7):
                 fleet.enqueue("def in a session", key, seconds=FOREVER_S)
@@ -271,11 +274,11 @@ def test_a_tenant_that_holds_half_of_the_pool_stalls_only_itself(simulate):
         await asyncio.sleep(3)
         assert fleet.steps.get(8) == ["start", "end"]
 
-    simulate(story, timeout=2, tenants=TENANTS)
+    simulate(scenario, timeout=2, tenants=TENANTS)
 
 
 def test_the_hanging_effects_of_one_tenant_do_not_open_the_circuit_breaker(simulate):
-    async def story(fleet: Fleet) -> None:
+    async def scenario(fleet: Fleet) -> None:
         with activate("hanging"):
             for key in range(8):
                 fleet.enqueue("retried effect", key, seconds=FOREVER_S)
@@ -285,11 +288,11 @@ def test_the_hanging_effects_of_one_tenant_do_not_open_the_circuit_breaker(simul
         await asyncio.sleep(1.5)
         assert fleet.steps.get(8) == ["start", "end"]
 
-    simulate(story, tenants=TENANTS)
+    simulate(scenario, tenants=TENANTS)
 
 
 def test_work_that_another_worker_runs_opens_no_incident(simulate):
-    async def story(fleet: Fleet) -> None:
+    async def scenario(fleet: Fleet) -> None:
         for key in range(8):
             fleet.enqueue("limited", key, seconds=FOREVER_S)
         await fleet.start()
@@ -301,13 +304,13 @@ def test_work_that_another_worker_runs_opens_no_incident(simulate):
             await asyncio.sleep(1.3)
         assert fleet.count_incidents() == 0
 
-    simulate(story, timeout=2, backoff=600, pool_size=16)
+    simulate(scenario, timeout=2, backoff=600, pool_size=16)
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("is_embedded", [False, True])
 def test_liveness_fails_only_in_a_separate_worker_that_has_run_nothing(simulate, is_embedded):
-    async def story(fleet: Fleet) -> None:
+    async def scenario(fleet: Fleet) -> None:
         process = await fleet.start(is_embedded=is_embedded)
         await fleet.begin("limited", 1, seconds=FOREVER_S)
         await asyncio.sleep(50)
@@ -321,13 +324,13 @@ def test_liveness_fails_only_in_a_separate_worker_that_has_run_nothing(simulate,
         await asyncio.sleep(20)
         assert await process.is_alive()
 
-    simulate(story, timeout=2)
+    simulate(scenario, timeout=2)
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("lifetime_s", "state"), [(70, "parked"), (20, "pending")])
 def test_retries_end_if_only_restarts_stop_the_threads_of_a_task(simulate, lifetime_s, state):
-    async def story(fleet: Fleet) -> None:
+    async def scenario(fleet: Fleet) -> None:
         fleet.enqueue("limited", 1, seconds=FOREVER_S)
         for _ in range(5):
             assert (await fleet.status("limited", 1)).state == "pending"
@@ -338,4 +341,4 @@ def test_retries_end_if_only_restarts_stop_the_threads_of_a_task(simulate, lifet
         assert count_starts(fleet) == 10
         assert (await fleet.status("limited", 1)).state == state
 
-    simulate(story, timeout=2, backoff=0)
+    simulate(scenario, timeout=2, backoff=0)

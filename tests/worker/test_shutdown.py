@@ -46,7 +46,7 @@ def cut_off_lines(caplog) -> list[str]:
 def test_a_shutdown_waits_for_work_that_ends_within_its_grace_period(
     simulate, caplog, kind, seconds, worker
 ):
-    async def story(fleet: Fleet) -> None:
+    async def scenario(fleet: Fleet) -> None:
         process = await fleet.start(**worker)
         await fleet.begin(kind, 1, seconds=seconds)
         assert await process.stop() == pytest.approx(seconds, abs=1)
@@ -54,7 +54,7 @@ def test_a_shutdown_waits_for_work_that_ends_within_its_grace_period(
         assert (await fleet.status(kind, 1)).state in ("done", "confirmed")
         assert cut_off_lines(caplog) == []
 
-    simulate(story)
+    simulate(scenario)
 
 
 @pytest.mark.parametrize(
@@ -70,7 +70,7 @@ def test_a_shutdown_waits_for_work_that_ends_within_its_grace_period(
 def test_a_task_that_is_cut_off_is_logged_and_runs_again_without_losing_an_attempt(
     simulate, caplog, kind, seconds, worker, waits_s
 ):
-    async def story(fleet: Fleet) -> None:
+    async def scenario(fleet: Fleet) -> None:
         process = await fleet.start(**worker)
         await fleet.begin(kind, 1, seconds=seconds)
         assert await process.stop() == pytest.approx(waits_s, abs=1)
@@ -84,11 +84,11 @@ def test_a_task_that_is_cut_off_is_logged_and_runs_again_without_losing_an_attem
         assert (status.state, status.failures) == ("done", 0)
         assert await fleet.incidents() == []
 
-    simulate(story, retries=0)
+    simulate(scenario, retries=0)
 
 
 def test_a_thread_that_outlives_its_worker_keeps_its_task_until_it_ends(simulate):
-    async def story(fleet: Fleet) -> None:
+    async def scenario(fleet: Fleet) -> None:
         process = await fleet.start(grace=1)
         await fleet.begin("def", 1, seconds=40)
         await process.stop()
@@ -99,11 +99,11 @@ def test_a_thread_that_outlives_its_worker_keeps_its_task_until_it_ends(simulate
         status = await fleet.status("def", 1)
         assert (status.state, status.failures) == ("done", 0)
 
-    simulate(story, retries=0)
+    simulate(scenario, retries=0)
 
 
 def test_a_thread_that_returns_while_the_shutdown_waits_for_other_work_is_done(simulate):
-    async def story(fleet: Fleet) -> None:
+    async def scenario(fleet: Fleet) -> None:
         process = await fleet.start()
         await fleet.begin("def", 1, seconds=20)
         await asyncio.sleep(11)  # it is overdue, so the shutdown cuts it off at once
@@ -113,13 +113,13 @@ def test_a_thread_that_returns_while_the_shutdown_waits_for_other_work_is_done(s
         await asyncio.sleep(30)
         assert fleet.steps == {1: ["start", "end"], 2: ["start", "end"]}
 
-    simulate(story, timeout=10)
+    simulate(scenario, timeout=10)
 
 
 def test_an_effect_that_is_cut_off_stays_unknown_and_its_incident_names_the_shutdown(
     simulate, caplog
 ):
-    async def story(fleet: Fleet) -> None:
+    async def scenario(fleet: Fleet) -> None:
         process = await fleet.start(grace=2)
         await fleet.begin("effect", 1, seconds=20)
         await process.stop()
@@ -132,12 +132,12 @@ def test_an_effect_that_is_cut_off_stays_unknown_and_its_incident_names_the_shut
         assert incident["summary"] == "has an unknown outcome"
         assert "shutdown" in str(incident["error"])
 
-    simulate(story)
+    simulate(scenario)
 
 
 @on_sqlite
 def test_a_task_that_ten_shutdowns_cut_off_has_an_incident_until_it_returns(simulate):
-    async def story(fleet: Fleet) -> None:
+    async def scenario(fleet: Fleet) -> None:
         fleet.enqueue("async def", 1, seconds=20)
         for _ in range(10):
             assert await fleet.incidents() == []
@@ -150,7 +150,7 @@ def test_a_task_that_ten_shutdowns_cut_off_has_an_incident_until_it_returns(simu
         await asyncio.sleep(22)
         assert await fleet.incidents() == []
 
-    simulate(story)
+    simulate(scenario)
 
 
 @EACH_WAY

@@ -201,12 +201,12 @@ def simulate(
     monkeypatch.setattr(deadlines, "_WATCHDOG", deadlines._Watchdog())
     cluster = request.getfixturevalue("postgres_cluster") if request.param == "postgres" else None
 
-    def run(story: Callable[[Fleet], Awaitable[None]], **options: Any) -> None:
+    def run(scenario: Callable[[Fleet], Awaitable[None]], **options: Any) -> None:
         async def main(machine: Machine) -> None:
             fleet = Fleet(machine, database.url, options)
             try:
                 await fleet.web.call(fleet.web.landed.start())
-                await story(fleet)
+                await scenario(fleet)
             finally:
                 for process in fleet.processes:
                     await process.exit()

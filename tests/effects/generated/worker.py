@@ -26,7 +26,7 @@ from sqlalchemy.orm import Session, sessionmaker
 
 from landed import Api, KeyEndedError, Landed, Operator, Result
 from landed.effects.loops import executor
-from landed.effects.store import attempts as ending
+from landed.effects.store import attempts as attempt_store
 from landed.effects.store import lookups
 from landed.providers import Smtp, Stripe
 from landed.worker.dispatch.context import WorkerSettings
@@ -76,7 +76,7 @@ def shorten_delays() -> None:
     changes = {**delays, "lease_s": 1.0, "breaker_after": 1_000_000}
     assert changes.keys() <= defaults.keys()
     defaults.update(changes)
-    ending.GRACE_US = executor.GRACE_US = 500_000
+    attempt_store.GRACE_US = executor.GRACE_US = 500_000
     lookups.OUTAGE_S = 1.0
 
 

@@ -250,9 +250,7 @@ class Run:
                 senders.publish(app, work, step.flaw)
             elif step.flaw != "missed":
                 await self._send_webhook(process, work, step.flaw)
-                if (
-                    app.has_object_ids
-                ):  # PostgreSQL's clock orders them, and a real one never stands still
+                if app.has_object_ids:  # events are ordered by the clock, so it must advance
                     await asyncio.sleep(0.0001)
         for _ in range(_PROMPT_S):
             if senders.unread:
