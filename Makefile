@@ -1,7 +1,7 @@
 # The entry point for developers and for CI. `make` alone lists the targets.
 SHELL := /bin/bash
-# The system's Python if it is the same version as `python3` and can make a venv: distributions build
-# theirs optimised, pyenv does not, and the tests show it. `make PYTHON=...` names another.
+# Prefer the system's Python if it has the version of `python3` and the venv module. Distributions
+# optimize their builds and pyenv does not, so the tests run faster. `make PYTHON=...` selects another.
 VERSION_OF := -c 'import ensurepip, sqlite3, sys; print(sys.implementation.cache_tag)' 2> /dev/null
 PYTHON ?= $(if $(filter $(shell python3 $(VERSION_OF)),$(shell /usr/bin/python3 $(VERSION_OF))),/usr/bin/python3,python3)
 VENV := .venv
@@ -11,10 +11,9 @@ INSTALL := $(PIP_INSTALL) --quiet
 # Shortens pip's output to one line per package. Errors go to standard error, and are not filtered.
 PROGRESS := { while read -r verb name _; do case "$$verb $$name" in \
 	"Collecting "*) echo "  $${name%%[<>=!~]*}";; "Installing collected") echo "Unpacking";; esac; done; }
-# Whatever the shell says: many tests start processes, and compiling the sources for each of them
-# takes a quarter of their time.
+# Always cache bytecode. Many tests start processes, which would spend a quarter of their time compiling.
 export PYTHONDONTWRITEBYTECODE :=
-# Four, on two cores: half of a test's time is spent waiting for a process, a disk or a network.
+# Four workers suit two cores, because a test spends half of its time waiting for a process, a disk or a network.
 WORKERS ?= 4
 
 .DEFAULT_GOAL := help
@@ -24,7 +23,13 @@ help: ## Print this list
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z-]+):.*## (.*)/  make \1\t\2/' | expand -t 30
 
 # The pip that comes with Python is often old: it is slower, and lacks --group.
-$(VENV)/.made:
+$(VENV)/.created:
+	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11))' 2> /dev/null || { \
+	  echo "Landed needs Python 3.11 or newer, but '$(PYTHON) --version' prints: $$($(PYTHON) --version 2>&1)"; \
+	  echo "Install Python 3.11 or newer, and select it, as in: make $(MAKECMDGOALS) PYTHON=python3.11"; exit 1; } >&2
+	@$(PYTHON) -c 'import ensurepip, venv' 2> /dev/null || { \
+	  echo "$(PYTHON) cannot create a virtual environment, because it lacks the module venv or ensurepip."; \
+	  $(PYTHON) -c 'import sys; print("On Debian or Ubuntu, run: sudo apt-get install python3.%d-venv" % sys.version_info[1])'; exit 1; } >&2
 	@echo "Creating $(VENV) with $(PYTHON)"
 	@$(PYTHON) -m venv $(VENV)
 	@echo "Upgrading pip"
@@ -32,30 +37,30 @@ $(VENV)/.made:
 	@touch $@
 
 # Only what the demo needs, so that the first `make demo` starts sooner.
-$(VENV)/.runs: pyproject.toml constraints.txt | $(VENV)/.made
+$(VENV)/.demo: pyproject.toml constraints.txt | $(VENV)/.created
 	@echo "Installing Landed and FastAPI (only the first time)"
 	@set -o pipefail; $(PIP_INSTALL) --no-compile -e '.[fastapi]' | $(PROGRESS)
 	@touch $@
 
 # The tests import only a part of these packages, and compile that part.
-$(VENV)/.ready: pyproject.toml constraints.txt | $(VENV)/.made
+$(VENV)/.dev: pyproject.toml constraints.txt | $(VENV)/.created
 	@echo "Installing Landed with all extras and the development tools"
 	@set -o pipefail; $(PIP_INSTALL) --no-compile -e '.[all]' --group dev | $(PROGRESS)
-	@touch $(VENV)/.runs $@
+	@touch $(VENV)/.demo $@
 
-setup: $(VENV)/.ready ## Create .venv with everything in it
+setup: $(VENV)/.dev ## Create .venv with the development dependencies
 
-demo: $(VENV)/.runs ## Run the main job and print its URL (no services needed)
+demo: $(VENV)/.demo ## Start the demo and print its URL (no services needed)
 	@echo "Starting the demo. Stop it with Ctrl-C."
 	@$(BIN)/python -m demo
 
 test: setup ## The checks and the main test suite, in under five minutes
-	@# Compiles the tests beside the checks, once: else each worker does so, at the same time.
+	@# Compile the tests once, while the checks run. Otherwise every pytest worker would compile them.
 	@$(BIN)/python -m pytest --collect-only -qq > /dev/null 2>&1 & $(MAKE) --no-print-directory check; \
 	checked=$$?; wait; exit $$checked
 	$(BIN)/python -m pytest -n $(WORKERS) --dist worksteal -q -m 'not long and not slow'
 
-$(VENV)/.sdks: $(VENV)/.ready
+$(VENV)/.sdks: $(VENV)/.dev
 	$(INSTALL) --no-compile --group sdks
 	$(INSTALL) --no-compile --no-deps --upgrade --target $(VENV)/paddle --group paddle
 	@rm -rf $(VENV)/paddle/tests $(VENV)/paddle/examples
@@ -73,18 +78,18 @@ test-upgrade: setup ## From the wheel of 0.1.0 to the working tree, back and for
 test-ordinary: setup ## Deploys, outages and bad releases with default settings; needs postgresql and prometheus; options: ARGS=--help
 	$(BIN)/python -m tests.system.ordinary_days $(ARGS)
 
-$(VENV)/.clusters: $(VENV)/.ready
+$(VENV)/.cluster: $(VENV)/.dev
 	$(INSTALL) --group cluster
 	@touch $@
 
-test-cluster: $(VENV)/.clusters ## Switchovers and crashes on Patroni; needs postgresql, etcd-server and haproxy; options: ARGS=--help
+test-cluster: $(VENV)/.cluster ## Switchovers and crashes on Patroni; needs postgresql, etcd-server and haproxy; options: ARGS=--help
 	$(BIN)/python -m tests.system.cluster $(ARGS)
 
-$(VENV)/.hosts: $(VENV)/.ready
+$(VENV)/.hosting: $(VENV)/.dev
 	$(INSTALL) --group hosting
 	@touch $@
 
-test-hosting: $(VENV)/.hosts ## Each framework on real servers, drivers and poolers; needs postgresql and pgbouncer; options: ARGS=--help
+test-hosting: $(VENV)/.hosting ## Each framework on real servers, drivers and poolers; needs postgresql and pgbouncer; options: ARGS=--help
 	$(BIN)/python -m tests.system.hosting $(ARGS)
 
 test-brokers: setup ## The inbox and the outbox on Kafka, RabbitMQ and NATS; installs the first two
@@ -94,11 +99,11 @@ test-brokers: setup ## The inbox and the outbox on Kafka, RabbitMQ and NATS; ins
 test-debian-postgres: setup ## The tests that use PostgreSQL, on the server that the distribution installed
 	LANDED_TEST_POSTGRES=debian $(BIN)/python -m pytest -n $(WORKERS) --dist worksteal -q -m 'postgres and not long'
 
-$(VENV)/.releases: pyproject.toml constraints.txt | $(VENV)/.made
+$(VENV)/.release: pyproject.toml constraints.txt | $(VENV)/.created
 	$(INSTALL) --group release
 	@touch $@
 
-dist: $(VENV)/.releases ## Build an sdist and, from it, a wheel in dist/; publishes nothing
+dist: $(VENV)/.release ## Build an sdist and, from it, a wheel in dist/; publishes nothing
 	rm -rf dist
 	$(BIN)/python -m build --quiet
 	$(BIN)/twine check --strict dist/*
@@ -107,14 +112,14 @@ test-dist: setup dist ## Check the contents of dist/, and run each extra alone i
 	$(BIN)/python -m tests.support.brokers
 	LANDED_TEST_BROKERS=kafka,rabbitmq,nats $(BIN)/python -m pytest -q tests/system/smoke/check_dist.py $(ARGS)
 
-test-versions: $(VENV)/.releases ## Test Python 3.11 with the lowest dependencies, and 3.14 with the newest; options: ARGS=--help
+test-versions: $(VENV)/.release ## Test Python 3.11 with the lowest dependencies, and 3.14 with the newest; options: ARGS=--help
 	$(BIN)/python -m tools.versions $(ARGS)
 
 test-release: test-deployment test-upgrade test-ordinary test-cluster test-debian-postgres ## What CI leaves out: four rehearsals, a second PostgreSQL, two more version environments
 	$(MAKE) --no-print-directory test-versions ARGS="--only 3.11-newest --only 3.14-lowest"
 
-long: setup ## The same promises at large counts: seeds, kills, rows
-	LANDED_TEST_AFRESH=1 $(BIN)/python -m pytest -n $(WORKERS) --dist worksteal -q --timeout 3600 -o faulthandler_timeout=3500
+long: setup ## The tests with many more seeds, kills and rows
+	LANDED_TEST_LONG=1 $(BIN)/python -m pytest -n $(WORKERS) --dist worksteal -q --timeout 3600 -o faulthandler_timeout=3500
 
 explore: setup ## Simulate the event log under faults; options: make explore ARGS=--help
 	$(BIN)/python -m tests.simulation.fleet $(ARGS)
@@ -128,7 +133,7 @@ check: setup ## Format, lint, types and the direction of imports
 	$(BIN)/mypy
 	$(BIN)/lint-imports --no-cache
 
-$(VENV)/.docs: $(VENV)/.ready
+$(VENV)/.docs: $(VENV)/.dev
 	$(INSTALL) --group docs
 	@touch $@
 
@@ -139,17 +144,17 @@ docs: $(VENV)/.docs ## Build the documentation in build/docs; any warning or bro
 	$(BIN)/python -m pytest -q tests/project/site
 	@echo "Open file://$(abspath build/docs/index.html)"
 
-$(VENV)/.measures: $(VENV)/.ready
+$(VENV)/.bench: $(VENV)/.dev
 	$(INSTALL) --group bench
 	@touch $@
 
-bench: $(VENV)/.measures ## Compare with other job queues and hand-written code; needs redis-server; options: ARGS=--help
+bench: $(VENV)/.bench ## Compare with other job queues and hand-written code; needs redis-server; options: ARGS=--help
 	$(BIN)/python -m benchmarks $(ARGS)
 
 sizing: setup ## Measure the tables of docs/operations/sizing.md; options: ARGS=--help
 	$(BIN)/python -m benchmarks.sizing $(ARGS)
 
-clean: ## Remove what the targets made
+clean: ## Remove .venv and all build output
 	rm -rf $(VENV) .landed-demo build dist
 
 pins: setup ## Write the installed versions into constraints.txt

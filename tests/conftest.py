@@ -1,7 +1,8 @@
-"""Async tests need no plugin: a coroutine test runs on a loop of its own.
+"""The fixtures and hooks of all tests.
 
-In tests/log and tests/simulation, that loop is the simulated one (virtual time, no ports, one history a seed),
-and a test that leaves a task, an exception or a coroutine behind fails. Elsewhere it is the real one.
+Each async test runs on a new event loop, without a plugin. In tests/log and tests/simulation, that loop is
+simulated: its time and network are virtual, and a seed determines the order of events. There, a test fails
+if it leaves a task, an exception or a coroutine behind. All other folders use the real loop.
 The markers ``real_loop`` and ``simulated_loop`` choose the other loop.
 """
 
@@ -33,15 +34,15 @@ from tests.support.databases import (  # noqa: F401  # fixtures and a hook
 from tests.support.logs_on_postgres import LogDatabase
 from tests.support.statement_cache import share_compiled_statements
 
-# The suite asserts outside test modules, and its failures should be explained like a test's.
+# The conformance suite is not in test modules, so pytest would not explain its failed assertions.
 pytest.register_assert_rewrite("tests.log.conformance.suite")
 
 # Hypothesis uses fixed seeds and no deadlines, so results are reproducible. `make long` uses random
 # seeds, and stores the failures that it finds.
-_PATIENT = {"deadline": None, "suppress_health_check": [HealthCheck.too_slow]}
-settings.register_profile("same", derandomize=True, **_PATIENT)
-settings.register_profile("afresh", **_PATIENT)
-settings.load_profile("afresh" if os.environ.get("LANDED_TEST_AFRESH") else "same")
+_NO_DEADLINES = {"deadline": None, "suppress_health_check": [HealthCheck.too_slow]}
+settings.register_profile("fixed", derandomize=True, **_NO_DEADLINES)
+settings.register_profile("random", **_NO_DEADLINES)
+settings.load_profile("random" if os.environ.get("LANDED_TEST_LONG") else "fixed")
 
 share_compiled_statements()
 
@@ -53,12 +54,12 @@ collect_ignore = [
     "system/upgrade",  # `make test-upgrade` names it
 ]
 
-# With Python's own thresholds the collector of cycles took a fifteenth of the tests' time.
+# With the default thresholds, garbage collection took 7% of the tests' time.
 gc.set_threshold(50_000, 5, 20)
 
 # A killed process leaves the same files behind in memory as on a disk, and flushes cost nothing there.
 # `make long` writes to the disk.
-if not os.environ.get("LANDED_TEST_AFRESH") and (_folder := postgres.in_memory()):
+if not os.environ.get("LANDED_TEST_LONG") and (_folder := postgres.in_memory()):
     os.environ.setdefault("PYTEST_DEBUG_TEMPROOT", _folder)
 
 _SIMULATED_FOLDERS = ("tests/log/", "tests/simulation/")
@@ -81,15 +82,15 @@ def _needs_real_loop(item: pytest.Function) -> bool:
     return not (is_marked or item.nodeid.startswith(_SIMULATED_FOLDERS))
 
 
-def _patience_s(config: pytest.Config) -> float:
-    """A little less than pytest-timeout has: it ends the whole worker, and this one test."""
-    reported = config.getoption("timeout") or config.getini("timeout")
-    return 0.9 * float(reported or math.inf)
+def _async_timeout_s(config: pytest.Config) -> float:
+    """Return a timeout that expires before pytest-timeout's, which would end the whole pytest worker."""
+    configured_s = config.getoption("timeout") or config.getini("timeout")
+    return 0.9 * float(configured_s or math.inf)
 
 
-async def _bounded(test: Coroutine[Any, Any, None], within_s: float) -> None:
-    """A test that hangs fails where it waits, and its fixtures are torn down as usual."""
-    async with asyncio.timeout(within_s):
+async def _run_with_timeout(test: Coroutine[Any, Any, None], timeout_s: float) -> None:
+    """Cancel a test that hangs, so that its traceback shows where, and its fixtures are torn down."""
+    async with asyncio.timeout(timeout_s):
         await test
 
 
@@ -100,7 +101,7 @@ def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> bool | None:
     names = pyfuncitem._fixtureinfo.argnames
     test = pyfuncitem.obj(**{name: pyfuncitem.funcargs[name] for name in names})
     if _needs_real_loop(pyfuncitem):
-        asyncio.run(_bounded(test, _patience_s(pyfuncitem.config)))
+        asyncio.run(_run_with_timeout(test, _async_timeout_s(pyfuncitem.config)))
     else:
         simulated.run(test)
     return True
@@ -181,7 +182,7 @@ def _mark_repetitions(items: list[pytest.Item]) -> None:
 
 
 def pytest_collection_finish() -> None:
-    """Modules and tests stay to the end: the collector need not look through them again."""
+    """Exempt the collected modules and tests from garbage collection, since they are never freed."""
     gc.freeze()
 
 
@@ -197,7 +198,7 @@ def postgres_cluster() -> Iterator[postgres.Cluster]:
 
 @pytest.fixture
 def postgres_url(postgres_cluster: postgres.Cluster) -> Iterator[str]:
-    """Our URL of an empty database of its own."""
+    """The URL of a new, empty database, in the form that the event log takes."""
     name = postgres_cluster.create()
     yield postgres_cluster.landed_url(name)
     postgres_cluster.drop(name)
@@ -210,7 +211,7 @@ def postgres_places(postgres_cluster: postgres.Cluster) -> LogDatabase:
 
 @pytest.fixture
 def postgres_place(postgres_places: LogDatabase) -> Iterator[LogDatabase]:
-    """The same server, with room for logs."""
+    """A database for event logs, which is cleared after the test."""
     yield postgres_places
     postgres_places.clear()
 
@@ -225,7 +226,7 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
         if name == "summary" and report.when == "call"
     ]
     if reported:
-        terminalreporter.section("what was counted")
+        terminalreporter.section("counts reported by tests")
     for nodeid, text in reported:
         terminalreporter.line(f"{nodeid.rpartition('::')[2]}: {text}")
 
