@@ -1,7 +1,4 @@
-"""The relations between effects with the same order key: who waits for whom, and who is outdated.
-
-An effect that waits for an older one is not polled. The older one wakes it when it finishes.
-"""
+"""The relations between effects with the same order key: who waits for whom, and who is outdated."""
 
 from __future__ import annotations
 
