@@ -62,7 +62,7 @@ def test_thousands_of_simulated_runs_keep_the_invariants(replicas, engine, first
 def timeline(seed: int, engine: str = "memory") -> list[str]:
     """Return the timeline of a run, with exact times."""
     result = simulate(draw(seed, engine=engine))
-    exact = [f"{entry.at!r} {entry.host} {entry.what}" for entry in result.history.entries]
+    exact = [f"{entry.at!r} {entry.host} {entry.name}" for entry in result.history.entries]
     return exact + format_timeline(result.history) + format_final_log(result.history)
 
 
