@@ -1,4 +1,4 @@
-"""A caller who stops waiting never leaves its response for another request."""
+"""The response to a cancelled request is never returned for another request."""
 
 import asyncio
 

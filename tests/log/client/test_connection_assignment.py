@@ -1,4 +1,4 @@
-"""The pass that decides who is sent over which connection, against its stated invariants."""
+"""The invariants of ``assign``, which distributes waiting requests over connections."""
 
 import functools
 import math
@@ -65,7 +65,7 @@ def random_case(seed):
 
 
 def for_random_cases(test):
-    """Run a test over many worlds; a failure names the seed of its world."""
+    """Run a test on many random pool states. A failure reports the seed."""
 
     @functools.wraps(test)
     def run_cases():
@@ -76,7 +76,7 @@ def for_random_cases(test):
                 failure.add_note(f"in random_case({seed})")
                 raise
 
-    del run_cases.__wrapped__  # pytest would look for a fixture called world
+    del run_cases.__wrapped__  # pytest would look for a fixture named case
     return run_cases
 
 

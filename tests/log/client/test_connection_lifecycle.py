@@ -1,4 +1,4 @@
-"""Connections: how many there are, who gets them, when they end."""
+"""How the pool limits, reuses and closes its connections."""
 
 import asyncio
 

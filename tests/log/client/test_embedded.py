@@ -1,4 +1,4 @@
-"""A log in this process raises, waits and pages like one far away."""
+"""An embedded log has the same errors and timeouts as a remote one."""
 
 import asyncio
 import os
@@ -127,7 +127,7 @@ INVALID_REQUESTS = {
 async def test_the_embedded_log_rejects_an_invalid_request_without_failing_concurrent_writes(
     request_,
 ):
-    """Found in the commit, it would stop the engine; kept, it could never be read over a wire."""
+    """An invalid value would stop the engine during the commit, or be stored but not encodable."""
     async with await landed.log.connect("memory:") as log:
         methods = {Write: log.write, Trim: log.trim, Delete: log.delete, Read: log.read}
         method = methods.get(type(request_), log.feed)

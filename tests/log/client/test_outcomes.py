@@ -1,4 +1,4 @@
-"""What a failure means on one node: not sent, rejected, or unknown."""
+"""How the pool classifies a failure on one node: not sent, rejected or unknown."""
 
 import asyncio
 
@@ -56,7 +56,7 @@ INVALID_RESPONSES = {
     "read whole, then silent": (silence(), "timeout"),
     "half a header, then closed": (truncate(9, fin()), "eof"),
     "half a body, then half closed": (truncate(-6, half_close()), "eof"),
-    "another's correlation id": (wrong_correlation(), "protocol"),
+    "wrong correlation id": (wrong_correlation(), "protocol"),
     "no correlation id": (no_correlation(), "protocol"),
     "a page in response to a write": (wrong_type(), "protocol"),
     "too large": (oversize(2**31), "protocol"),
@@ -266,7 +266,7 @@ async def test_a_nodes_error_code_decides_if_a_writes_outcome_is_unknown_but_alw
         cls = TABLE[code].cls if code in TABLE else CodeClass.UNKNOWN
         is_unknown = cls in {CodeClass.UNKNOWN, CodeClass.READ_SIDE}
         assert isinstance(change, OutcomeUnknownError) is is_unknown
-        if change.outcome is not Outcome.NOT_SENT:  # not leader: nothing reached one
+        if change.outcome is not Outcome.NOT_SENT:  # NOT_SENT means that no leader was found
             assert (change.outcome is Outcome.UNKNOWN) is is_unknown
         with pytest.raises(LogRejectedError) as rejected:
             await pool.read(read())

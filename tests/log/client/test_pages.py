@@ -1,4 +1,4 @@
-"""Reading on and on: every batch once, in order, whatever breaks between the pages."""
+"""A paged read returns each batch once and in order, even if connections fail between pages."""
 
 import pytest
 
@@ -26,7 +26,7 @@ LAST = 5 * PAGE
 
 
 def paged(peer, received):
-    """Fifteen batches, three a page."""
+    """Serve fifteen batches in pages of three."""
     request = received.request
     if not isinstance(request, Read):
         return reply()(peer, received)

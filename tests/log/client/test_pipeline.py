@@ -1,4 +1,4 @@
-"""Several requests over one connection before the first response, each matched with its own."""
+"""Pipelining: several requests share a connection, and each gets its own response."""
 
 import asyncio
 

@@ -1,4 +1,4 @@
-"""Random faults, with exact accounting of slots, outcomes and responses."""
+"""Under random faults, the pool leaks no connection and reports correct outcomes."""
 
 import asyncio
 from random import Random
@@ -102,7 +102,7 @@ async def reject_sometimes(node, rng):
 
 
 async def caller(pool, node, rng, number):
-    """One request, perhaps cancelled: how it ended."""
+    """Send one request, cancel it at random, and return its outcome."""
     await asyncio.sleep(rng.random())
     is_write = rng.random() < 0.6
     call = pool.write(write(number)) if is_write else pool.read(read(number))
@@ -117,7 +117,7 @@ async def caller(pool, node, rng, number):
     except LandedError as failure:
         return number, is_write, failure.outcome
     assert response == Appended((1,)) if is_write else value_of(response) == str(number).encode()
-    return number, is_write, "answered"
+    return number, is_write, "succeeded"
 
 
 def check_outcomes(node, outcomes):
@@ -129,18 +129,18 @@ def check_outcomes(node, outcomes):
                 for request in arrived
             )
             assert count <= 1
-            if outcome == "answered":
+            if outcome == "succeeded":
                 assert count == 1
             if outcome is Outcome.NOT_SENT:
                 assert count == 0
-    assert node.peak_open_count <= 4 + 4  # those the node has yet to hear of being closed included
+    assert node.peak_open_count <= 4 + 4  # the node may not have noticed four closes yet
 
 
 async def check_health(pool, node):
-    """The node has recovered: every slot can have a request in progress at once."""
+    """End the faults, and check that the pool can use all of its connections at once."""
     await asyncio.sleep(2.0)
     node.default, node.on_connect = reply(), None
-    await pool.read(read())  # the breaker may still want a trial
+    await pool.read(read())  # closes the circuit breaker if it is half-open
     node.default = hold()
 
     async def read_alone():

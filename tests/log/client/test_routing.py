@@ -1,4 +1,4 @@
-"""Which node a request goes to: the walk, redirects, busy nodes, the guess at the leader."""
+"""Routing requests to nodes: the leader search, redirects, busy nodes and failover."""
 
 import asyncio
 from random import Random
@@ -44,7 +44,7 @@ def redirect(node, code=2011):
     return error(code, leader_address=node if isinstance(node, str) else node.address)
 
 
-# --- the walk -------------------------------------------------------------------------------------
+# --- leader search --------------------------------------------------------------------------------
 
 
 async def test_the_pool_follows_a_redirect_to_the_leader_and_sends_later_writes_there():
@@ -271,7 +271,7 @@ async def test_the_pool_falls_back_to_protocol_version_3_for_an_older_node(rejec
         assert (len(node.connections), len(node.frames)) == (2, 2)
 
 
-# --- home -----------------------------------------------------------------------------------------
+# --- error details --------------------------------------------------------------------------------
 
 
 async def test_errors_name_the_node_that_responded_and_the_number_of_tries():

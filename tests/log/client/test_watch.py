@@ -1,4 +1,4 @@
-"""Following one aggregate, in process and through a pool."""
+"""Watching one aggregate of an embedded and of a remote log."""
 
 import asyncio
 from collections.abc import AsyncIterator, Callable

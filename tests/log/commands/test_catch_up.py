@@ -1,4 +1,4 @@
-"""A catch-up that has to begin again, because what it folded was evicted meanwhile."""
+"""A catch-up restarts if its aggregate is evicted from the projection meanwhile."""
 
 from math import inf
 from uuid import UUID
@@ -23,7 +23,7 @@ RESULT = RecordedResult(10, 1, None)
 
 
 class LogWithNewBatch:
-    """A log that holds one batch behind the view, of another request."""
+    """A log with one batch of another request that the view has not seen."""
 
     async def read(self, _read, **_rest):
         movement = Movement(BankEventType.DEPOSITED, 1)
@@ -32,7 +32,7 @@ class LogWithNewBatch:
 
 
 class EvictingProjection:
-    """A projection that has lost the aggregate, and knows the request when it is loaded again."""
+    """A projection that rejects updates as after an eviction, and then has the stored result."""
 
     async def advance(self, _step):
         return False

@@ -1,4 +1,4 @@
-"""A command is a value that describes an intent, and mistakes in it raise at once."""
+"""Building and validating a ``Command``."""
 
 from __future__ import annotations
 
@@ -51,10 +51,10 @@ async def test_a_commands_events_are_written_in_one_batch_with_consecutive_clien
             decide=lambda _balance: [EVENT, EVENT, EVENT],
             respond=lambda balance, version: (balance, version),
         )
-        fleet.expired.add(key("K1"))  # three events of one request are meant to be there
+        fleet.expired.add(key("K1"))  # or the audit would take the three events for duplicates
         first = await a.loop.execute(command)
         assert isinstance(first, Done)
-        assert first.result == (115, 2), "the result is computed after the last of them"
+        assert first.result == (115, 2), "the result is computed after the last event"
         (batch,) = (await fleet.history(X))[1:]
         assert [event.client_seq for event in batch.events] == [2, 3, 4]
         assert {event.event_id for event in batch.events} == {key("K1")}

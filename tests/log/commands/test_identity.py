@@ -1,4 +1,4 @@
-"""One client id for a service, and one event id for a key, on every replica."""
+"""All replicas of a service use the same client id, and derive the same event id from a key."""
 
 from __future__ import annotations
 

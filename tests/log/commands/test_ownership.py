@@ -1,4 +1,4 @@
-"""The owner of a sequence: the log is read page by page, and a trim restarts the search only once."""
+"""Searching the log for the event that has used a client sequence."""
 
 from __future__ import annotations
 

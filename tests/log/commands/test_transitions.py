@@ -1,4 +1,4 @@
-"""The table is whole, closed, and printed."""
+"""The state machine of a command, and its generated documentation page."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ def test_the_generated_docs_page_of_command_state_transitions_is_up_to_date() ->
 def test_a_retry_uses_a_new_client_sequence_after_a_conflict_and_the_same_after_an_unknown_outcome() -> (
     None
 ):
-    """The two lines that carry the weight of the whole product."""
+    """These two transitions prevent lost and duplicate writes."""
     assert TRANSITIONS[LoopStep.SEND, StepResult.CONFLICT].sequence is NextSequence.DERIVE
     for step_result in (
         StepResult.UNKNOWN,

@@ -21,7 +21,7 @@ def run(capsys: pytest.CaptureFixture[str], *arguments: str) -> tuple[int, str, 
 
 
 def test_the_requirements_page_lists_every_conformance_requirement():
-    """That each is held is what ``tests/log/conformance`` shows, engine by engine."""
+    """test_engines.py checks that each requirement passes."""
     passed = [
         Result(requirement, engine, "")
         for requirement in all_requirements()
@@ -45,4 +45,4 @@ def test_conform_prints_a_failed_requirement_with_its_source_location(capsys, mo
     assert "successive writes get consecutive versions: FAILED on memory, SQLite\n" in out
     assert "test_command.py:" in out
     assert "nothing was written" in out
-    assert "held: memory 0 of 1, SQLite 0 of 1" in out
+    assert "passed: memory 0 of 1, SQLite 0 of 1" in out

@@ -1,4 +1,4 @@
-"""Which shard, and whether a request can be routed at all."""
+"""Mapping an aggregate to its shard."""
 
 from __future__ import annotations
 

@@ -32,7 +32,7 @@ LIVE = Head(Lifecycle.LIVE, 1, 5, 9, 2, False, False, 100, CLIENT, None)
 
 
 class Uncommitted:
-    """One state for every key and client, as the test sets it."""
+    """A stub that returns the same state for every aggregate and client."""
 
     def __init__(
         self, head: Head = NEVER, highest_seq: int = 0, in_flight: int | None = None
@@ -58,7 +58,7 @@ def validate(*parts: Part, uncommitted: Uncommitted, jump: int = 0) -> AdmittedC
     return validate_write(Write(CLIENT, parts, USER), uncommitted, now_ms=500, seq_jump_max=jump)
 
 
-# --- existence and guard
+# --- expected version
 
 
 def test_a_write_checks_the_expected_version_before_the_client_sequence() -> None:
@@ -70,7 +70,7 @@ def test_a_write_checks_the_expected_version_before_the_client_sequence() -> Non
     )
 
 
-# --- the client sequence: I
+# --- client sequence
 
 
 @pytest.mark.parametrize("seq", [3, 4, 5, 6, 7])

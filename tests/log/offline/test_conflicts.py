@@ -1,4 +1,4 @@
-"""Two devices edit one thing offline: the projection resolves it, the same for every reader."""
+"""Two devices edit an aggregate offline, and every reader resolves the conflict in the same way."""
 
 import asyncio
 import importlib.util

@@ -1,4 +1,4 @@
-"""A store that was restored from a backup or copied is noticed, and no event of it is lost."""
+"""A queue detects that it was restored from a backup or cloned, and loses no event."""
 
 from uuid import UUID
 
@@ -42,7 +42,7 @@ def test_queued_events_count_as_committed_only_up_to_the_last_one_found_in_the_l
 
 
 async def restore_stale_backup(device: Device, log) -> None:
-    """A backup after two events; then two more land; then the backup is put back."""
+    """Sync four events, and restore a backup that was taken after the second."""
     await device.enqueue("1", "2")
     await device.queue.sync(log)
     backup = device.back_up()
@@ -70,7 +70,7 @@ async def test_a_queue_restored_from_backup_renumbers_new_events_whose_sequences
 
 
 async def test_a_restored_queue_renumbers_and_resends_an_event_whose_rejection_response_was_lost():
-    """The rejection of the first send is lost. The second must not mark the event."""
+    """The second rejection must not be taken as proof that the first attempt committed."""
     async with device_and_log() as (device, log):
         await device.enqueue("1", "2")
         await device.queue.sync(log)
@@ -96,9 +96,7 @@ async def test_a_restored_queue_does_not_duplicate_events_that_were_synced_after
         synced = await device.queue.sync(log)
         assert synced.recovered == Recovered((1, 2, 3), ((4, 5),), ())
         assert await stored_events(log) == [(1, "1"), (2, "2"), (4, "3"), (5, "new")]
-        assert await stored_events(log, OTHERS) == [(3, "other")], (
-            "under the identity that the log knows"
-        )
+        assert await stored_events(log, OTHERS) == [(3, "other")], "it must not be sent again"
 
 
 async def test_cloned_queues_end_up_with_different_client_ids_and_lose_no_event():
@@ -122,7 +120,7 @@ async def test_cloned_queues_end_up_with_different_client_ids_and_lose_no_event(
         ]
         assert device.queue.client_id != copy.queue.client_id
         repairs = len(device.fields_of("offline.regressed") + copy.fields_of("offline.regressed"))
-        assert repairs == 2, "each met the other once"
+        assert repairs == 2, "each queue detects the clone once"
         identity = copy.queue.client_id
         copy.start()
         assert copy.queue.client_id == identity
@@ -136,11 +134,11 @@ async def test_the_queue_loses_no_event_when_another_writer_uses_its_client_id()
         await log.write(Write.to(NOTES, [foreign_event], client_id=CLIENT, expected_version=ANY))
         assert (await device.queue.sync(log)).left == 0
         assert [value for _, value in await stored_events(log)] == ["not mine", "mine", "mine too"]
-        assert device.queue.client_id != CLIENT, "they never meet again"
+        assert device.queue.client_id != CLIENT, "a new client id prevents further collisions"
 
 
 async def test_a_restored_queue_stops_syncing_an_aggregate_if_a_log_trim_hides_a_sent_events_outcome():
-    """Sent once without a response, and the part of the history that would show its outcome is trimmed."""
+    """The event got no response, and the versions that would show its outcome are trimmed."""
     async with device_and_log() as (device, log):
         await restore_stale_backup(device, log)
         await device.enqueue("new")
@@ -202,7 +200,7 @@ async def test_resending_an_event_that_was_trimmed_from_the_log_raises_outcome_u
 
 
 async def replace_history(log) -> None:
-    """Another writer puts a snapshot in the place of everything."""
+    """Write a snapshot as another client, and trim all earlier events."""
     snapshot = Event.new(9, b"all", client_seq=0, event_id=None)
     write = Write.to(
         NOTES, [snapshot], client_id=UUID(int=5), expected_version=ANY, enforce_sequence=False
@@ -229,7 +227,7 @@ async def test_a_restored_queue_that_first_tries_offline_recovers_for_every_aggr
 
 
 async def test_a_restored_queue_does_not_resend_an_event_that_was_synced_and_trimmed_after_its_backup():
-    """The backup says that it was never sent, which proves nothing."""
+    """The backup marks the event as unsent, although it was sent later."""
     async with device_and_log() as (device, log):
         await device.enqueue("1")
         backup = device.back_up()

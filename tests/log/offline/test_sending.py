@@ -1,4 +1,4 @@
-"""Every queued event lands once, in order, under the number it was saved with."""
+"""Each queued event is committed once, in order, with the client sequence that it was saved with."""
 
 import asyncio
 from datetime import timedelta
@@ -38,7 +38,7 @@ async def test_three_events_queued_offline_commit_in_order_with_consecutive_sequ
         synced = await device.queue.sync(log)
         assert (synced.landed, synced.left, synced.is_in_time) == (3, 0, True)
         assert await stored_events(log) == [(1, "a"), (2, "b"), (3, "c")]
-        assert len(log.writes) == 1, "one request for the whole run"
+        assert len(log.writes) == 1, "all three events share one request"
 
 
 async def test_sync_writes_with_sequence_enforcement_and_without_an_expected_version():
@@ -132,7 +132,9 @@ async def test_a_permanently_rejected_event_blocks_only_its_own_aggregate():
         await device.enqueue("4")
         assert (await device.queue.sync(RejectingLog())).landed == 0
         device.start()
-        assert (await device.queue.status()).blocked[0].client_seq == 2, "it is durable"
+        assert (await device.queue.status()).blocked[0].client_seq == 2, (
+            "the block survives a restart"
+        )
         await device.queue.abandon(2, "the user said so")
         await device.queue.sync(RejectingLog())
         assert await stored_events(log) == [(1, "1"), (3, "3"), (5, "4")]
@@ -303,7 +305,7 @@ async def test_two_syncs_of_one_queue_send_each_event_once_and_in_order():
         assert sum(one.landed for one in synced) == 6
         assert await stored_events(log) == [(n, str(n)) for n in range(1, 7)]
         lowest = [write.parts[0].events[0].client_seq for write in log.writes]
-        assert lowest[:4] == [1, 1, 1, 1], "nothing after 1 before 1 is settled"
+        assert lowest[:4] == [1, 1, 1, 1], "event 1 must not be overtaken"
 
 
 @pytest.mark.parametrize("dies_at", [1, 2, 3, 4, 5])

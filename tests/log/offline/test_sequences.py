@@ -1,4 +1,4 @@
-"""The replay trap: three right sources of a sequence, and no way to a wrong one by accident."""
+"""The three sources of client sequences that are stable across restarts, and the check for others."""
 
 import sqlite3
 from uuid import UUID
@@ -21,7 +21,7 @@ def event_id(value: str) -> UUID:
 
 
 def outbox() -> sqlite3.Connection:
-    """A database of the application's own, with three rows that wait to be sent."""
+    """Create an application's database with three unsent rows."""
     sql = sqlite3.connect(":memory:", check_same_thread=False)
     sql.row_factory = sqlite3.Row
     sql.execute(
@@ -38,7 +38,7 @@ def outbox() -> sqlite3.Connection:
 
 
 def outbox_worker(sequence_of):
-    """An outbox worker that numbers rows as configured. Each call of the returned function is a new process."""
+    """Build the argument of ``assert_restart_stable`` for a worker that uses ``sequence_of``."""
 
     def make_state():
         sql = outbox()
@@ -84,7 +84,7 @@ async def test_each_built_in_way_to_derive_client_sequences_yields_the_same_numb
 
 
 async def test_assert_restart_stable_fails_for_sequences_from_an_in_memory_counter():
-    """Deliberately wrong, and even so it takes a detour: the number must pose as an upstream's."""
+    """The worker writes to the log directly, because ``SequencedWriter`` rejects a plain counter."""
 
     def make_state():
         sql = outbox()
@@ -107,7 +107,7 @@ async def test_assert_restart_stable_fails_for_sequences_from_an_in_memory_count
                             )
                             is_written = True
                         except SequenceTakenError:
-                            counter += 1  # "it is taken, so take the next one"
+                            counter += 1  # the mistake: a retry gets a new sequence
                             event = event._replace(client_seq=counter)
                     with sql:
                         sql.execute("UPDATE outbox SET sent = 1 WHERE id = ?", (row["id"],))
@@ -127,7 +127,7 @@ async def test_assert_restart_stable_fails_for_a_worker_that_loses_events_or_sen
         def start():
             async def work(log):
                 while waiting:
-                    value = waiting.pop(0)  # taken out before it was sent
+                    value = waiting.pop(0)  # the mistake: it is removed before it is sent
                     event = Event.new(
                         1, value.encode(), client_seq=ord(value), event_id=event_id(value)
                     )

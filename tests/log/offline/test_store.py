@@ -1,4 +1,4 @@
-"""What "saved" means: on the disk, permanently numbered, bounded, and owned by one process."""
+"""The offline queue's database: durability, sequence numbers, size limits and locking."""
 
 import asyncio
 import re
@@ -39,7 +39,7 @@ def test_an_enqueued_event_commits_or_rolls_back_together_with_the_applications_
             transaction.execute("INSERT INTO view VALUES ('kept')")
             return saved
 
-        assert queue.save(work).client_seq == 1, "a number that was rolled back was never given"
+        assert queue.save(work).client_seq == 1, "a rolled-back sequence is reused"
         rows = queue.save(
             lambda transaction: transaction.execute("SELECT text FROM view").fetchall()
         )
@@ -156,7 +156,7 @@ def test_opening_a_queue_that_is_already_open_raises_an_error_with_the_owners_pi
         queue.enqueue(NOTES, 1, b"a")
         with pytest.raises(StorageInUseError, match="in use by pid"):
             DeviceQueue.open(tmp_path / "q.db")
-        assert list_blocked_events(tmp_path / "q.db") == [], "looking is allowed"
+        assert list_blocked_events(tmp_path / "q.db") == [], "reading needs no lock"
     DeviceQueue.open(tmp_path / "q.db").close()
 
 

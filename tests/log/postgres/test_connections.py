@@ -1,4 +1,4 @@
-"""Threads, connections and callers that go away: nothing is lost, inherited or kept waiting."""
+"""The log's PostgreSQL connection pool under cancellation, timeouts and terminated sessions."""
 
 from __future__ import annotations
 
@@ -49,12 +49,12 @@ async def test_a_query_cancelled_while_waiting_for_a_pooled_postgres_connection_
             limit_s = 0.0005 if number % 3 == 2 else 10.0
             waiter = asyncio.create_task(run(connections, "SELECT 2", timeout_s=limit_s))
             if number % 3 == 0:
-                await holder  # (i) it is its turn now, and it is cancelled in the same tick
+                await holder  # cancel the waiter just as it gets the connection
                 waiter.cancel()
             elif number % 3 == 1:
                 await asyncio.sleep(0)
-                waiter.cancel()  # (ii) cancelled first
-            # (iii) its own limit expires about when the connection comes free
+                waiter.cancel()  # cancel it while it waits
+            # In the third case, it times out at about the moment when the connection is released.
             ended = await asyncio.gather(holder, waiter, return_exceptions=True)
             assert ended[0] == (1,)
             assert isinstance(ended[1], asyncio.CancelledError | StorageError) or ended[1] == (2,)
@@ -73,9 +73,9 @@ async def test_a_query_to_a_frozen_postgres_backend_raises_at_its_timeout(
             begun = time.monotonic()
             with pytest.raises(StorageError, match="did not respond within") as known:
                 await run(connections, "SELECT 1", timeout_s=0.05)
-            assert time.monotonic() - begun < 1.0, "0.1 s where the machine is free"
+            assert time.monotonic() - begun < 1.0, "it takes 0.1 s on an idle machine"
             assert known.value.is_outcome_known
-            # The thread is free again, with a session of its own, until that one stands still.
+            # The pool has opened a new session. Freeze that one too.
             (pid_2,) = await run(connections, "SELECT pg_backend_pid()")
             os.kill(pid_2, signal.SIGSTOP)
             with pytest.raises(StorageError, match="did not respond within") as unknown:

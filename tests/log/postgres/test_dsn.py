@@ -1,4 +1,4 @@
-"""Database URLs: the driver's parameters, Landed's own, and rejections that leak no secret."""
+"""Parsing PostgreSQL URLs. No error message reveals a password."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Failures by phase: a response from the server determines the outcome, and silence after COMMIT does not."""
+"""Classifying PostgreSQL errors. Only a failure during COMMIT can have an unknown outcome."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Replicas that boot together: one of them makes the tables, all of them start."""
+"""Migrating the log's PostgreSQL tables, and checking the server at startup."""
 
 from __future__ import annotations
 

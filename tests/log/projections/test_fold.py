@@ -1,4 +1,4 @@
-"""A fold returns the new cursor and the responses that it passed, in one value."""
+"""``fold_page`` returns the new state and cursor together with the responses to store."""
 
 from __future__ import annotations
 
@@ -116,7 +116,7 @@ def test_projecting_events_in_two_steps_gives_the_same_state_as_in_one(
     first = _fold(batches[:cut])
     second = _fold(batches[cut:], first.view)
     assert second.view._replace(recorded=None) == whole.view._replace(recorded=None)
-    # Page by page a response may live longer, never shorter.
+    # Folding in several pages may extend a response's lifetime, but never shortens it.
     longest = {e.event_id: e for e in (*first.step.entries, *second.step.entries)}
     for entry in whole.step.entries:
         assert longest[entry.event_id].life_ms >= entry.life_ms

@@ -1,4 +1,4 @@
-"""What any projection must do, whether replicas fold for themselves or share PostgreSQL."""
+"""The behavior that the in-memory and the PostgreSQL projection have in common."""
 
 from __future__ import annotations
 
@@ -18,13 +18,13 @@ CLIENT = ClientId(UUID(int=77))
 
 
 class FakeClock:
-    """Stands still until it is moved."""
+    """A monotonic clock that only the test advances."""
 
     def __init__(self) -> None:
         self.now_ms = 1_000.0
 
     def wall_ms(self) -> WallMs:
-        raise AssertionError("no host's wall clock enters")
+        raise AssertionError("a projection must not read the wall clock")
 
     def monotonic_ms(self) -> MonotonicMs:
         return MonotonicMs(self.now_ms)

@@ -1,4 +1,4 @@
-"""A projection in memory is bounded, and never has a cursor without its responses."""
+"""The in-memory projection is bounded, and evicts a state together with its stored responses."""
 
 from __future__ import annotations
 
@@ -14,13 +14,13 @@ DOMAIN = Accounts()
 
 
 class FakeClock:
-    """Stands still until it is moved."""
+    """A monotonic clock that only the test advances."""
 
     def __init__(self) -> None:
         self.now_ms = 1_000.0
 
     def wall_ms(self) -> WallMs:
-        raise AssertionError("no host's wall clock enters")
+        raise AssertionError("a projection must not read the wall clock")
 
     def monotonic_ms(self) -> MonotonicMs:
         return MonotonicMs(self.now_ms)
@@ -73,7 +73,7 @@ async def test_the_memory_projection_evicts_an_aggregate_together_with_its_store
     assert not await projection.advance(_step(1, base=1, version=2)), "the catch-up starts over"
     assert (await _load_view(projection, 1)).version == 0
     await projection.record([_step(1, base=1, version=2)])
-    assert (await _load_view(projection, 1)).version == 0, "no tail on an empty state"
+    assert (await _load_view(projection, 1)).version == 0, "version 2 needs version 1"
 
 
 async def test_the_memory_projection_discards_expired_results_as_new_ones_are_stored() -> None:

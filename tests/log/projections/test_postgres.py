@@ -1,4 +1,4 @@
-"""Folded states in PostgreSQL: one statement a step, and replicas that never lose each other's work."""
+"""The projection that replicas share in PostgreSQL: atomic updates, concurrency and cleanup."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ def admin(url: str) -> psycopg.Connection[Any]:
 
 
 class Traced(Connections):
-    """Counts what goes over the wire."""
+    """A pool that traces the statements that it sends."""
 
     def __init__(self, url: str, file: IO[str]) -> None:
         super().__init__(parse_dsn(url).with_settings(store.SETTINGS), size=1)
@@ -53,7 +53,7 @@ class Traced(Connections):
         return super()._run_with_retry(traced, *rest)
 
     def statements(self) -> int:
-        """Statements sent since the last look."""
+        """Return the number of statements that were sent since the last call."""
         self.file.seek(0)
         sent = re.findall(r"\tF\t\d+\t(?:Query|Execute)\b", self.file.read())
         self.file.seek(0)
@@ -66,7 +66,7 @@ async def test_the_postgres_projection_uses_one_sql_statement_per_load_or_update
     postgres_url: str,
 ) -> None:
     async with AsyncExitStack() as stack:
-        file = stack.enter_context(tempfile.TemporaryFile("w+"))  # noqa: SIM115  # the stack's
+        file = stack.enter_context(tempfile.TemporaryFile("w+"))  # noqa: SIM115  # the stack closes it
         traced = Traced(postgres_url, file)
         projection = open_on(postgres_url, connections=traced)
         await stack.enter_async_context(projection.running())
@@ -77,9 +77,9 @@ async def test_the_postgres_projection_uses_one_sql_statement_per_load_or_update
             await projection.load((key(number), key(99)), id_of(1), DOMAIN)
             assert traced.statements() == 1, "cursor and response are read together"
             await projection.advance(step(number, entries=entries))
-            assert traced.statements() == 1, "a fold with all its responses"
+            assert traced.statements() == 1, "state and responses are written together"
             await projection.record([step(number, base=1, version=2), step(99 - number)])
-            assert traced.statements() == 1, "all parts"
+            assert traced.statements() == 1, "all aggregates are written together"
             await projection.raise_floor(key(number), 5)
             assert traced.statements() == 1
 
@@ -206,7 +206,7 @@ async def test_a_new_client_id_or_a_rebuild_starts_an_empty_projection_without_a
         await (await bind(replica)).advance(step(recorded_results=((1, 9e4),)))
         assert (await load_view(await bind(rotated))).version == 0
         assert rebuild(postgres_url, "p") == 2
-        assert (await load_view(replica)).recorded is not None, "a replica at work goes on"
+        assert (await load_view(replica)).recorded is not None, "a running replica is unaffected"
         assert (await load_view(await bind(replica))).version == 0
         with pytest.raises(ConfigurationError, match="Available projections: p"):
             rebuild(postgres_url, "q")

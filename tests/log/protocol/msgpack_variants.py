@@ -79,7 +79,7 @@ def write(node: Node, choose: Choose = first) -> bytes:
 
 
 def int_forms(value: int) -> list[bytes]:
-    """Every way to write an integer, the shortest first."""
+    """Return every encoding of an integer, shortest first."""
     forms = []
     if -32 <= value < 0x80:
         forms.append(struct.pack(">b", value))
@@ -95,7 +95,7 @@ def int_forms(value: int) -> list[bytes]:
 def headers(
     length: int, fixed: tuple[int, int] | None, markers: tuple[int | None, int, int]
 ) -> list[bytes]:
-    """Every way to announce a length, the shortest first."""
+    """Return every header that encodes a length, shortest first."""
     forms = []
     if fixed and length <= fixed[1]:
         forms.append(bytes([fixed[0] | length]))
@@ -106,13 +106,13 @@ def headers(
 
 
 def id_forms(value: bytes) -> list[bytes]:
-    """A 128-bit number as bin8, or as an integer if it is small enough for one."""
+    """Encode a 128-bit id as bin8, and also as an integer if it fits in 64 bits."""
     number = int.from_bytes(value, "big")
     return [b"\xc4\x10" + value, *(int_forms(number) if number < 1 << 64 else [])]
 
 
 def payload_forms(value: bytes) -> list[bytes]:
-    """Bytes as bin, as str or as an array of integers."""
+    """Encode bytes as bin, as str and as an array of integers."""
     as_bin = headers(len(value), None, (0xC4, 0xC5, 0xC6))
     as_str = headers(len(value), (0xA0, 31), (0xD9, 0xDA, 0xDB))
     as_list = headers(len(value), (0x90, 15), (None, 0xDC, 0xDD))

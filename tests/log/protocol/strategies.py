@@ -1,4 +1,4 @@
-"""Arbitrary values of everything that travels."""
+"""Hypothesis strategies for the messages of the wire protocol."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ from landed.log.protocol.messages import (
     Operation,
 )
 
-# Both sides of every width that MessagePack knows.
+# The values on each side of MessagePack's integer size boundaries.
 EDGES = [
     0,
     1,

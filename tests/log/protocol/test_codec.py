@@ -1,4 +1,4 @@
-"""Bodies: what is written is read back, fast and by hand agree, and nothing else gets through."""
+"""The codec of message bodies: round trips, alternative encodings and invalid input."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ def write(*events: Event, key: AggregateKey = KEY) -> Write:
     return Write.to(key, events, client_id=UUID(int=7), expected_version=0)
 
 
-# --- there and back -------------------------------------------------------------------------------
+# --- round trips ----------------------------------------------------------------------------------
 
 
 @relaxed
@@ -49,7 +49,7 @@ def test_every_successful_log_response_is_unchanged_after_encoding_and_decoding(
     assert codec.decode_response(operation, body) == (response, correlation)
 
 
-# --- the slow way agrees with the fast one --------------------------------------------------------
+# --- the fallback decoder agrees with the fast one ------------------------------------------------
 
 
 @relaxed
@@ -90,7 +90,7 @@ def assert_decoders_agree(operation: Operation, body: bytes) -> None:
     try:
         decode(operation, body)
     except MalformedBodyError:
-        # What is rejected has no legal meaning, except one beyond the shape.
+        # Only an identify response can be well-formed but invalid, by its access level.
         if fast is not None:
             assert operation is Operation.IDENTIFY
 
@@ -121,7 +121,7 @@ def test_the_wire_codec_rejects_an_error_response_whose_code_does_not_fit_in_32_
         codec.decode_error(b"\x93\xc0" + code + b"\xa0")
 
 
-# --- what we will not send ------------------------------------------------------------------------
+# --- invalid requests -----------------------------------------------------------------------------
 
 
 @pytest.mark.parametrize(

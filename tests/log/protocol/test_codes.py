@@ -1,4 +1,4 @@
-"""Numbers, values and errors: one table, both ways, and nothing lost that a caller must know."""
+"""The mapping between wire error codes, rejections and exceptions."""
 
 from __future__ import annotations
 
@@ -146,7 +146,7 @@ CLASSES = {
 }  # fmt: skip
 
 
-# --- values and numbers ---------------------------------------------------------------------------
+# --- rejections and error codes -------------------------------------------------------------------
 
 
 @pytest.mark.parametrize(("operation", "rejection", "code", "fields"), WIRE_REJECTIONS)
@@ -230,7 +230,7 @@ def test_a_log_exceptions_recommended_retry_action_is_determined_by_its_error_co
     assert error_of(READ, ErrorResponse(1000)).retry_action is RetryAction.REREAD
 
 
-# --- fields that are missing or nonsense ----------------------------------------------------------
+# --- missing and malformed fields -----------------------------------------------------------------
 
 
 def test_an_error_response_keeps_its_code_when_its_text_is_not_a_json_object():
@@ -264,7 +264,7 @@ def test_a_number_missing_from_a_log_error_response_is_parsed_as_none_and_not_as
     assert (conflict.expected, conflict.actual) == (None, None)
 
 
-# --- errors as objects ----------------------------------------------------------------------------
+# --- exceptions -----------------------------------------------------------------------------------
 
 
 def every_error() -> list[LandedError]:

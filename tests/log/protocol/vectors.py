@@ -1,4 +1,4 @@
-"""The specification's frames, and their meaning according to their JSON."""
+"""Loads the specification's example frames and their expected values from vectors.json."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ OPERATION_OF_RESPONSE = {
 
 
 class Vector:
-    """One frame with its name and meaning."""
+    """One example frame, with its name and its decoded value."""
 
     def __init__(self, data: dict[str, Any]) -> None:
         self.name: str = data["name"]

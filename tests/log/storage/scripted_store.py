@@ -16,15 +16,15 @@ from tests.support.memory_store import MemoryStore
 
 
 class ScriptedStore(MemoryStore):
-    """Calls in the order in which they came, and one error a kind of call to raise next."""
+    """A store that records its commits, and raises the errors that a test sets."""
 
     def __init__(self, limits: Limits) -> None:
         super().__init__(limits)
         self.commits: list[list[Staged]] = []
         self.fail: dict[str, BaseException] = {}
-        """What the next call of a name raises, instead of doing anything."""
+        """By method name, the error that the next call raises without taking effect."""
         self.lose_response: BaseException | None = None
-        """What the next commit raises after it has stored everything."""
+        """The error that the next commit raises after it has taken effect."""
 
     def _maybe_fail(self, name: str) -> None:
         error = self.fail.pop(name, None)

@@ -19,7 +19,7 @@ CLIENT_ID = "0d9e9cd1-0000-4000-8000-000000000001"
 
 
 class Process:
-    """A ``landed`` command that prints where it listens, and ends with the block."""
+    """A server process that prints its address. It is killed at the end of the ``with`` block."""
 
     def __init__(
         self,
@@ -53,18 +53,17 @@ class Process:
         self.port = int(self.url.rpartition(":")[2])
 
     def errors(self) -> str:
-        """What it wrote to standard error."""
+        """Return the process's standard error so far."""
         self._errors.seek(0)
         return self._errors.read()
 
     def stop(self, number: int = signal.SIGTERM) -> tuple[int, str]:
-        """Ask it to end. Returns its exit code and what it wrote to standard error."""
+        """Send a signal, and return the exit code and standard error."""
         self.process.send_signal(number)
         self.process.communicate(timeout=READY_S)
         return self.process.returncode, self.errors()
 
     def kill(self) -> None:
-        """As the power would."""
         self.process.kill()
         self.process.communicate(timeout=READY_S)
         self._errors.close()
@@ -92,8 +91,8 @@ def replica(log: str, name: str, *flags: str, projection: str = "memory") -> Pro
 class Fleet:
     """Replicas that share a log.
 
-    ``engine`` is the log's URL, SQLite in ``folder`` unless given;
-    ``projection`` is where replicas keep what they folded.
+    ``engine`` is the log's URL, by default a SQLite file in ``folder``. ``projection`` is
+    ``memory`` or a PostgreSQL URL.
     """
 
     def __init__(
@@ -116,7 +115,7 @@ class Fleet:
         return self
 
     def add(self, name: str, *flags: str) -> Process:
-        """Start one more."""
+        """Start another replica."""
         added = self._stack.enter_context(
             replica(self._engine, name, *flags, projection=self.projection)
         )

@@ -1,4 +1,4 @@
-"""A process that loads an engine until it is killed, and reports its progress on standard output.
+"""A process that writes to a log until it is killed, and reports its progress on standard output.
 
 Run as ``python -m tests.system.log.engine_child PATH SEED`` (or the URL of a log on PostgreSQL)
 with the state of its writers, JSON, on standard input. Each line it prints names a write that is
@@ -47,7 +47,7 @@ def key(kind: int, number: int) -> AggregateKey:
 
 
 def keys_of(writer: int) -> list[AggregateKey]:
-    """Which aggregates a writer writes: one that it shares, or the two of its transfers."""
+    """Return a writer's aggregates: a shared one, or the two of its transfers."""
     if writer < WRITERS:
         return [key(1, writer % SHARED)]
     return [key(2, (writer + part) % TRANSFERS) for part in range(2)]
@@ -58,7 +58,7 @@ def client(writer: int) -> ClientId:
 
 
 def value(writer: int, seq: int) -> bytes:
-    """A deterministic payload, sometimes larger than a page."""
+    """Return a deterministic payload, which is sometimes larger than a database page."""
     return random.Random(f"{writer}/{seq}").randbytes(20 + seq * 37 % 6_000)
 
 
@@ -74,7 +74,10 @@ def report(*words: object) -> None:
 
 
 async def resume_writer(engine: Engine, writer: int, acknowledged: int, attempted: int) -> int:
-    """After a restart: the last acknowledged is taken, and the first that is not taken lands."""
+    """Resend writes until one is new, and return its sequence.
+
+    The last write that was acknowledged before the restart must be rejected as a duplicate.
+    """
     if acknowledged:
         response = await submit_request(engine, write(writer, acknowledged))
         assert isinstance(response, SequenceTaken), response
@@ -85,7 +88,7 @@ async def resume_writer(engine: Engine, writer: int, acknowledged: int, attempte
         report("ack", writer, seq)
         if isinstance(response, Appended):
             return seq
-    raise AssertionError("the sequence after the last one attempted did not land")
+    raise AssertionError("the sequence after the last one attempted was not committed")
 
 
 async def run_writer(engine: Engine, writer: int, acknowledged: int, attempted: int) -> None:

@@ -1,7 +1,7 @@
 """A device that saves and syncs until it is killed, and prints what it saved.
 
 Run as ``python -m tests.system.log.offline_device STORE URL SEED``. A line is printed only after
-the save returned: what it names is promised.
+the save has returned, so the event that it names must be durable.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""A process that writes a log on PostgreSQL beside others.
+"""One of several processes that write to the same PostgreSQL log.
 
 Run as ``python -m tests.system.log.postgres_writers URL``. Each line on standard input is a list
 of writes, to be submitted together: ``{"parts": [[aggregate, seq, expected version or null]…],

@@ -1,4 +1,4 @@
-"""Fleets of real processes that share a log: keys hold wherever a request lands."""
+"""Real processes that share a log deduplicate a request, whichever of them receives it."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ LAYOUTS = [
     pytest.param(("postgres", "memory"), marks=pytest.mark.long),
     pytest.param(("postgres", "postgres"), marks=pytest.mark.long),
 ]
-"""Where the log lives, and where folded states live."""
+"""Pairs of a storage engine and a projection backend."""
 
 
 @pytest.fixture(scope="module", params=LAYOUTS, ids="-".join)
@@ -87,7 +87,7 @@ async def test_a_retry_gets_the_original_response_after_the_replica_that_served_
         await asyncio.gather(*requested, return_exceptions=True)
         original = await deposit(http, other, account, 50, key)
         assert original.headers["idempotency-result"] == "original"
-        # A new process knows nothing, and finds it by folding.
+        # A new process has no cache, but must return the same response.
         cold = fleet.add("newcomer")
         again = await deposit(http, cold, account, 50, key)
         assert again.headers["idempotency-result"] == "original"

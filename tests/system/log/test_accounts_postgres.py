@@ -1,4 +1,4 @@
-"""Replicas that share PostgreSQL, while it goes away, comes back, and loses sessions under load."""
+"""Replicas with a shared PostgreSQL projection, during outages and terminated sessions."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ TERMINATE_SESSIONS = (
 
 
 class Database:
-    """One database that can be closed to everybody."""
+    """A database that a test can make unavailable."""
 
     def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
@@ -96,7 +96,7 @@ async def test_killing_postgres_sessions_under_load_neither_loses_nor_duplicates
     rounds = 0
 
     async def kill() -> None:
-        """After a response, while other requests are in progress, so that some succeed on any machine."""
+        """Terminate all sessions after each response, so that even a slow machine makes progress."""
         nonlocal rounds
         while await has_response.wait():
             has_response.clear()
@@ -114,7 +114,7 @@ async def test_killing_postgres_sessions_under_load_neither_loses_nor_duplicates
                     return
             else:
                 assert response.json()["retryable"] is True, response.text
-        raise AssertionError(f"{key} was never answered twice")
+        raise AssertionError(f"{key} never got a successful response to a retry")
 
     killing = asyncio.create_task(kill())
     # The server closes an idle connection after five seconds, which is also httpx's default.

@@ -33,7 +33,7 @@ NewLog = Callable[[str], str]
 
 @pytest.fixture
 def new_log(tmp_path: Path, request: pytest.FixtureRequest) -> NewLog:
-    """A place of this kind where no log is yet."""
+    """Return a function that creates the URL of an unused SQLite file or PostgreSQL database."""
     made: list[str] = []
 
     def new(kind: str) -> str:
@@ -60,7 +60,7 @@ async def opened(url: str) -> LogUnderTest:
 
 
 async def fill_log(url: str) -> None:
-    """A log in which everything has happened that can happen to an aggregate."""
+    """Write long, trimmed, deleted, recreated and shared aggregates to a log."""
     log = await opened(url)
     user = UserId(UUID(int=7))
     for seq in range(1, 131):
@@ -84,7 +84,7 @@ async def fill_log(url: str) -> None:
 
 
 async def describe_log(log: LogUnderTest) -> dict[str, Any]:
-    """All that a reader, and a writer who retries, can learn of a log."""
+    """Return everything that clients can observe: the feed, events, details and sequences."""
     found: dict[str, Any] = {"feed": await log.entries()}
     for each in KEYS:
         details = await log.submit(GetDetails(each))
@@ -97,7 +97,7 @@ async def describe_log(log: LogUnderTest) -> dict[str, Any]:
 
 
 async def probe_highest_seq(log: LogUnderTest, each: AggregateKey, client: ClientId) -> int | None:
-    """Return the response to a write that repeats the first sequence. It changes nothing."""
+    """Return a client's highest sequence, as reported for a write that is certain to be rejected."""
     impossible = part(key(999), 1, at=2**40)
     response = await log.submit(Write(client, (part(each, 1), impossible)))
     return response.highest_seq if isinstance(response, SequenceTaken) else 0

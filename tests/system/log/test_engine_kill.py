@@ -1,4 +1,4 @@
-"""``kill -9`` of a process that loads an engine: every acknowledged change once, none torn.
+"""After ``kill -9`` of a writer, the SQLite log has each acknowledged write once and in full.
 
 The audit opens the file itself, before the next start can recover anything.
 """
@@ -22,7 +22,7 @@ ROOT = Path(__file__).parents[3]
 
 
 class Progress:
-    """What was acknowledged before the kill."""
+    """The attempted and acknowledged writes that the child has reported."""
 
     def __init__(self) -> None:
         self.attempted: dict[int, int] = defaultdict(int)
@@ -54,7 +54,7 @@ class Progress:
 def load_and_kill(
     path: Path, progress: Progress, *, acks: int, seed: int, url: str | None = None
 ) -> None:
-    """Run the child until so many writes were acknowledged, and a moment longer; then kill it."""
+    """Run the child until at least ``acks`` writes are acknowledged, and kill it."""
     # To a file: an unread pipe would block a child that logs many errors.
     errors = path.with_name("errors.txt")
     with (
@@ -86,7 +86,7 @@ def load_and_kill(
 
 
 def check(path: Path, progress: Progress) -> None:
-    """Everything that was promised, against the bytes."""
+    """Compare the log file with the child's reports."""
     events, heads = audit(path)
     counts = Counter((event.key, event.client, event.client_seq) for event in events)
     found: dict[tuple[bytes, bytes], list[int]] = defaultdict(list)
@@ -111,7 +111,7 @@ def check(path: Path, progress: Progress) -> None:
         head = heads.get(child.key(3, number).packed)
         assert head is not None or not progress.versions[number]
         if head is not None:
-            assert head["version"] >= progress.versions[number], "a version that was acknowledged"
+            assert head["version"] >= progress.versions[number], "an acknowledged version is lost"
             assert (
                 head["lifecycle"] != 1 or head["first_version"] >= progress.first_versions[number]
             )

@@ -1,6 +1,6 @@
-"""``kill -9`` of a device that saves and syncs: what it reported as saved is committed once, in order.
+"""After ``kill -9`` of a device, each event that it has saved is committed once and in order.
 
-The audit reads both files themselves: the queue's, before anything may repair it, and the log's.
+The audit reads the files of the queue and the log directly, before a restart can repair anything.
 """
 
 from __future__ import annotations
@@ -51,7 +51,7 @@ def run_and_kill(
                 client = UUID(rest[0])
             else:
                 number, event_id, key = rest
-                assert int(number) not in saved, "a number was given twice"
+                assert int(number) not in saved, "a sequence was assigned twice"
                 saved[int(number)] = (UUID(event_id), key)
                 save_count += 1
 
@@ -69,7 +69,7 @@ def run_and_kill(
 
 
 def audit_store(store: Path, saved: dict[int, tuple[UUID, str]]) -> None:
-    """What lies in the file right after a kill: every promise is there, or was pruned as synced."""
+    """Check that each saved event is in the queue's file, or was pruned after its sync."""
     copy = store.with_name("copy.db")
     for suffix in ("", "-wal"):
         part = Path(f"{store}{suffix}")
@@ -89,11 +89,11 @@ def audit_store(store: Path, saved: dict[int, tuple[UUID, str]]) -> None:
     for number, event in saved.items():
         assert rows.get(number, event if number <= pruned else None) == event
     assert next_seq > max(saved)
-    saved.update(rows)  # saved, and killed before it could say so
+    saved.update(rows)  # includes events that were saved but not yet reported
 
 
 def audit_log(path: Path, client: UUID, saved: dict[int, tuple[UUID, str]]) -> None:
-    """Every promise once, under its number, in order; nothing else."""
+    """Check that the log has exactly the saved events' sequences, in order."""
     found: dict[str, list[int]] = defaultdict(list)
     for event in audit(path).events:
         assert event.client == client.bytes

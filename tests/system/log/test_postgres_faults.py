@@ -77,7 +77,11 @@ async def wait_for_backend(url: str, event: str) -> None:
 
 @contextmanager
 def role(place: LogDatabase, name: str, *statements: str, log: str = "") -> Iterator[str]:
-    """A role with all privileges in its own log until they are revoked, or only these in another."""
+    """Create a role, run the statements as the superuser, and yield the role's URL.
+
+    The role owns the schema of a new log. With ``log``, it uses that existing log instead, and has
+    only the privileges that the statements grant.
+    """
     known = psycopg.conninfo.conninfo_to_dict(dsn(log).conninfo) if log else {}
     database = str(known.get("dbname") or place.new_database())
     with place.admin(database) as admin:
@@ -115,10 +119,10 @@ def _change(admin: psycopg.Connection[Any], statement: sql.Composed) -> None:
 
 @contextmanager
 def absent_standby(place: LogDatabase) -> Iterator[None]:
-    """Every commit of the server waits for a standby that is not there.
+    """Make every commit wait for a synchronous standby that does not exist.
 
-    Another process of the server than the one that commits reads the setting and makes it count, a
-    moment after the reload. So commits are tried until one of them waits.
+    A background process applies the setting shortly after the reload, so this repeats a probe
+    commit until one waits.
     """
     probe = "SELECT pg_logical_emit_message(true, 'probe', '')"
     is_waiting = "SELECT wait_event = 'SyncRep' FROM pg_stat_activity WHERE pid = %s"
@@ -133,7 +137,7 @@ def absent_standby(place: LogDatabase) -> Iterator[None]:
         for _ in range(1_000):
             commit = thread.submit(committing.execute, probe)
             while not commit.done() and not is_active:
-                assert time.monotonic() < end, "the probe neither came through nor waited"
+                assert time.monotonic() < end, "the probe neither committed nor waited"
                 row = admin.execute(is_waiting, (pid,)).fetchone()
                 is_active = row is not None and bool(row[0])
             if is_active:
@@ -146,7 +150,7 @@ def absent_standby(place: LogDatabase) -> Iterator[None]:
 
 
 def failing_trigger(state: str, *, at_commit: bool = False, then: str = "") -> str:
-    """SQL: a trigger under which every write of the log fails so, in the server's own words."""
+    """Return SQL for a trigger that fails each log write with SQLSTATE ``state``, or runs ``then``."""
     kind = "CONSTRAINT TRIGGER" if at_commit else "TRIGGER"
     deferred = "DEFERRABLE INITIALLY DEFERRED" if at_commit else ""
     body = then or f"RAISE EXCEPTION 'made to fail' USING ERRCODE = '{state}'"
@@ -158,7 +162,7 @@ def failing_trigger(state: str, *, at_commit: bool = False, then: str = "") -> s
     )
 
 
-# --- at the start
+# --- startup
 
 
 @pytest.mark.parametrize(
@@ -271,7 +275,7 @@ async def test_connecting_to_a_log_schema_from_a_newer_landed_version_raises(
         await landed.log.connect(url)
 
 
-# --- what an acknowledgement is worth
+# --- durability
 
 
 async def test_connecting_to_postgres_with_fsync_off_requires_accept_data_loss(
@@ -337,10 +341,10 @@ async def test_a_commit_that_waits_for_a_standby_is_neither_visible_nor_acknowle
                 assert await submit_request(engine, write(key(), 1)) == SequenceInFlight(
                     key(), 1, 1
                 )
-                assert await behind == Busy(), "nothing waits behind it without a timeout"
+                assert await behind == Busy(), "a queued write must time out"
                 assert await submit_request(engine, write(key(3), 1)) == Busy()
                 assert await submit_request(other, write(key(), 1)) == Busy(), (
-                    "it is locked, not in flight"
+                    "another engine sees only the lock"
                 )
                 assert await submit_request(other, Read(key())) == AggregateMissing(key())
                 assert not waiting.done()
@@ -394,7 +398,7 @@ async def test_the_postgres_log_keeps_writing_and_reading_after_a_connection_sto
             expect(Details, await submit_request(engine, GetDetails(key())))
 
 
-# --- while it runs
+# --- failures of an open log
 
 
 @pytest.mark.parametrize("at_commit", [False, True])
@@ -411,8 +415,11 @@ async def test_the_postgres_log_keeps_writing_and_reading_after_a_connection_sto
 async def test_a_log_write_that_fails_with_a_postgres_error_stores_nothing_and_its_retry_commits(
     postgres_place: LogDatabase, state: str, reported: str | None, at_commit: bool
 ) -> None:
-    """Serialization failure, deadlock, statement timeout: busy. Full disk, a constraint of the user's own:
-    a permanent failure is not reported as busy, since callers would wait indefinitely."""
+    """Only transient errors are reported as busy, because callers retry those indefinitely.
+
+    The cases are a serialization failure, a deadlock, a statement timeout, a full disk and a
+    violated constraint.
+    """
     url = postgres_place.new_log()
     async with opened(url) as engine:
         await submit_request(engine, write(key(), 1))
@@ -455,7 +462,7 @@ async def test_an_advisory_lock_held_by_another_session_blocks_only_writes_to_it
             began = asyncio.get_running_loop().time()
             responses = await submit_all(engine, [write(key(3), 1), write(key(), 2)])
             assert responses == [Appended((1,)), Busy()]
-            assert asyncio.get_running_loop().time() - began < 0.25, "it is not waited for again"
+            assert asyncio.get_running_loop().time() - began < 0.25, "it waited for the lock again"
             foreign.execute("SELECT pg_advisory_unlock_all()")
         assert await submit_request(engine, write(key(), 2)) == Appended((2,))
         assert not engine._committer._stuck
@@ -508,7 +515,7 @@ async def test_at_the_postgres_connection_limit_writes_return_busy_and_reads_fai
                 in expect(Unknown, await submit_request(engine, Read(key()))).detail
             )
             assert await submit_request(engine, write(key(), 2)) == Appended((2,)), (
-                "this one has its own"
+                "the writer already has a connection"
             )
             query_server(postgres_place.url(), "ALTER ROLE crowded CONNECTION LIMIT 0")
             query_server(
@@ -531,7 +538,7 @@ async def test_a_write_with_an_out_of_range_client_sequence_returns_busy_and_sto
 
 
 def sessions_of(url: str) -> list[int]:
-    """The processes of the server that work for the log's engine."""
+    """Return the pids of the engine's PostgreSQL backends."""
     query = (
         "SELECT string_agg(pid::text, ' ') FROM pg_stat_activity "
         "WHERE application_name = 'landed' AND pid <> pg_backend_pid()"
@@ -554,7 +561,7 @@ async def test_the_log_engine_closes_although_its_postgres_sessions_are_frozen(
             async with asyncio.timeout(60):
                 await engine.close()
             assert all(response.done() for response in waiting)
-            # Nothing was sent to commit, so it was tried again on a session that is not frozen.
+            # COMMIT was never sent, so the write was retried on a new session.
             assert waiting[0].result() == Appended((2,))
         finally:
             for pid in pids:

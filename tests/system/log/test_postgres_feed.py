@@ -1,4 +1,4 @@
-"""The feed on PostgreSQL: nothing arrives late, whatever is open, and its order outlives its server."""
+"""The PostgreSQL feed keeps its order despite open transactions, failovers and restores."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ async def until(condition: Callable[[], Awaitable[bool]]) -> None:
 
 
 def open_writers(url: str) -> int:
-    """How many transactions of engines have an id and are not over."""
+    """Count the open transactions that have a transaction id."""
     with connect_directly(url) as connection:
         row = connection.execute(
             "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() "
@@ -210,7 +210,7 @@ async def test_a_log_restored_into_a_fresh_postgres_cluster_keeps_its_feed_order
         with psycopg.connect(new_cluster.conninfo()) as connection:
             row = connection.execute("SELECT pg_current_xact_id()::text::bigint").fetchone()
             assert row is not None
-            assert row[0] << ORDINAL_BITS < before[-1].position, "it is younger"
+            assert row[0] << ORDINAL_BITS < before[-1].position, "its transaction ids are lower"
         copy = await asyncio.to_thread(dump, postgres_place.cluster, url, new_cluster)
         async with opened(copy) as engine:
             assert engine.identity == identity._replace(restore_epoch=identity.restore_epoch + 1)
@@ -221,7 +221,7 @@ async def test_a_log_restored_into_a_fresh_postgres_cluster_keeps_its_feed_order
             assert new.version == 4
             raised = engine.identity
         async with opened(copy) as engine:
-            assert engine.identity == raised, "it is raised once"
+            assert engine.identity == raised, "the epoch is incremented only once"
             assert await read_feed(engine, 0) == (*before, new)
     async with opened(url) as engine:
-        assert engine.identity == identity, "the original did not move"
+        assert engine.identity == identity, "the original log is unchanged"

@@ -1,4 +1,4 @@
-"""``kill -9`` of a process that loads a log on PostgreSQL: every acknowledged change once, none torn."""
+"""After ``kill -9`` of a writer, the PostgreSQL log has each acknowledged write once and in full."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ _OPEN = (
 
 
 def check(url: str, progress: Progress) -> None:
-    """Everything that was promised, against the rows."""
+    """Compare the log's rows with the child's reports."""
     with connect_directly(url) as connection:
         while connection.execute(_OPEN).fetchone() != (0,):
             pass  # the server still finishes what the dead process had sent
@@ -51,7 +51,7 @@ def check(url: str, progress: Progress) -> None:
                 values[key, client.bytes, event.client_seq] = event.value
     for (key, generation), versions in generations.items():
         assert versions == list(range(versions[0], versions[0] + len(versions))), (
-            "a hole or a double"
+            "versions must be consecutive and unique"
         )
         if heads[key][1] == generation:
             assert heads[key][2] == versions[-1]
@@ -68,7 +68,7 @@ def check(url: str, progress: Progress) -> None:
     for number in range(child.LIFECYCLES):
         if progress.versions[number]:
             lifecycle, _, version, first_version = heads[child.key(3, number).packed]
-            assert version >= progress.versions[number], "a version that was acknowledged"
+            assert version >= progress.versions[number], "an acknowledged version is lost"
             assert lifecycle != 1 or first_version >= progress.first_versions[number]
 
 

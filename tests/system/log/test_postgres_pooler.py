@@ -1,7 +1,7 @@
-"""A pooler in transaction mode between the log and its server: pgbouncer.
+"""Landed behind PgBouncer in transaction mode.
 
-Without prepared statements, and with them although this one reassigns sessions without keeping any (it
-would from version 1.21 on, if configured to): the engine notices and does without.
+This PgBouncer is not configured to track prepared statements across sessions. With ``prepare=on``,
+the log's engine must detect that and stop using them.
 """
 
 from __future__ import annotations
@@ -46,7 +46,10 @@ PGBOUNCER = shutil.which("pgbouncer") or shutil.which("pgbouncer", path="/usr/sb
 
 @contextmanager
 def pooler(place: LogDatabase, role: str, link: Path, database: str) -> Iterator[int]:
-    """pgbouncer on a free port, with two server connections for everybody. ``link`` gets its configuration."""
+    """Run PgBouncer with two server connections, and yield its port.
+
+    The directory ``link`` gets a symlink to its configuration file.
+    """
     # Not below pytest's folder, which each new run of pytest closes to other users.
     folder = tempfile.TemporaryDirectory(prefix="pgbouncer-")
     path = Path(folder.name)
@@ -106,7 +109,7 @@ async def test_the_log_writes_reads_and_times_out_on_locks_correctly_behind_pgbo
             ]
             reported = await asyncio.gather(*responses)
             if any(isinstance(response, Busy) for response in reported):
-                assert prepare == "on", "only a statement that got lost may make it busy"
+                assert prepare == "on", "only a lost prepared statement may cause Busy"
                 reported += [await submit_request(one, write(key(n), seq)) for n in (1, 2)]
             assert sum(isinstance(response, Appended) for response in reported) == 2, reported
         page = await submit_request(one, Read(key(1)))
@@ -115,7 +118,7 @@ async def test_the_log_writes_reads_and_times_out_on_locks_correctly_behind_pgbo
         with postgres_place.admin(database) as foreign:
             foreign.execute("SELECT pg_advisory_lock(%s)", (one._committer._lock_of(key(1)),))
             reported = await submit_all(one, [write(key(1), 11), write(key(2), 11)])
-            assert reported == [Busy(), Appended((11,))], "timeouts hold behind it as well"
+            assert reported == [Busy(), Appended((11,))], "the lock timeout must still apply"
         await one.close()
         await two.close()
 

@@ -1,4 +1,4 @@
-"""What a server, a role or another user of the database has set up changes nothing for us."""
+"""The log under unusual planner settings, search paths and privileges."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ JIT_ABOVE_COST = 100_000
 async def test_a_postgres_log_write_runs_with_jit_compilation_turned_off(
     postgres_place: LogDatabase,
 ) -> None:
-    """Settings of the planner that make a cheap statement look dear to a server that compiles those."""
+    """The log's planner settings can inflate cost estimates, which would trigger JIT compilation."""
     url = postgres_place.new_log()
     async with opened(url) as engine:
         query_server(
@@ -50,13 +50,13 @@ async def test_a_postgres_log_write_runs_with_jit_compilation_turned_off(
 
 
 def cost_of(connection: psycopg.Connection[Any], statement: Statement) -> float:
-    """What the planner thinks of a statement whose parameters it does not know."""
+    """Return the estimated cost of a statement's generic plan."""
     text = statement.sql.decode()
     count = max(int(number) for number in re.findall(r"\$(\d+)", text))
-    connection.execute(f"PREPARE dear AS {text}")  # type: ignore[call-overload]
+    connection.execute(f"PREPARE probe AS {text}")  # type: ignore[call-overload]
     nulls = ", ".join(["NULL"] * count)
-    found = connection.execute(f"EXPLAIN (FORMAT JSON) EXECUTE dear ({nulls})").fetchone()  # type: ignore[call-overload]
-    connection.execute("DEALLOCATE dear")
+    found = connection.execute(f"EXPLAIN (FORMAT JSON) EXECUTE probe ({nulls})").fetchone()  # type: ignore[call-overload]
+    connection.execute("DEALLOCATE probe")
     return float(found[0][0]["Plan"]["Total Cost"])
 
 
@@ -66,7 +66,7 @@ PLANTED = ("unnest(bigint[])", "current_setting(text)", "to_regclass(text)", "un
 async def test_landed_never_uses_same_named_functions_or_tables_planted_in_the_public_schema(
     postgres_place: LogDatabase,
 ) -> None:
-    """Names without a schema: who may create in ``public`` has code run with the service's rights."""
+    """Otherwise, anyone who can create objects in ``public`` could run code as the service."""
     plants = [
         f"CREATE FUNCTION public.{name} RETURNS text LANGUAGE plpgsql AS"
         " $$ BEGIN RAISE EXCEPTION 'planted'; END $$"

@@ -52,7 +52,7 @@ class Writers:
 
 @contextmanager
 def writers(url: str) -> Iterator[Writers]:
-    """Start them; the hashes of each are its own."""
+    """Start the processes with different hash seeds, which must not affect their lock order."""
     processes = [
         subprocess.Popen(
             [sys.executable, "-m", "tests.system.log.postgres_writers", url],

@@ -93,7 +93,7 @@ async def test_the_feed_continues_on_a_replaced_server(upgrade, may_identify, fi
         upgrade.switch()
 
         if first_use == "write":
-            with pytest.raises(BusyError):  # its guards were checked against the old epoch
+            with pytest.raises(BusyError):  # its expected versions belong to the old epoch
                 await log.write(write(key(), 2))
         else:
             assert await versions_after(log, 0, wait_ms=1000 * (first_use == "poll")) == [1]

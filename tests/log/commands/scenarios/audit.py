@@ -24,16 +24,16 @@ class CompletedCall:
     key: UUID
     outcome: CommandOutcome[Any, Any]
     began_at: float
-    """When, on the loop; the promised window is counted from here."""
+    """The event loop's time at the start of the call, when the idempotency window begins."""
 
 
 def accounts_of(order: BankOrder) -> tuple[UUID, ...]:
-    """The accounts that an order changes."""
+    """Return the accounts that an order changes."""
     return (order.source, order.target) if isinstance(order, Transfer) else (order.account,)
 
 
 async def batches_of(log: Log, account: UUID) -> list[Batch]:
-    """Everything that is left of an account's history."""
+    """Return the batches of an account that have not been trimmed or deleted."""
     key = account_key(account)
     try:
         return [batch async for batch in log.read_all(Read(key))]
@@ -54,8 +54,8 @@ def check(
 ) -> None:
     """Check that the log agrees with the callers' responses.
 
-    ``expired`` names keys that may have run again after their window; ``unreadable`` accounts whose
-    history was deleted or trimmed, so that absence proves nothing.
+    ``expired`` has the keys that may have executed again after their idempotency window.
+    ``unreadable`` has the accounts that were deleted or trimmed, and so may lack committed events.
     """
     accounts_by_key: dict[UUID, list[UUID]] = defaultdict(list)
     for account, batches in histories.items():
@@ -86,7 +86,7 @@ def check(
 
 
 def _check_parts(histories: dict[UUID, list[Batch]], unreadable: frozenset[UUID]) -> None:
-    """Both parts of each transfer exist, or neither."""
+    """Check that each transfer is on both of its accounts or on neither."""
     parts: dict[tuple[UUID | None, UUID, UUID], set[str]] = defaultdict(set)
     for account, batches in histories.items():
         for batch in batches:
@@ -109,7 +109,7 @@ def balance_of(batches: list[Batch]) -> int:
 
 
 def check_view(seen: object, batches: list[Batch]) -> None:
-    """A replica that has caught up agrees with the log."""
+    """Check that a replica's state equals a replay of the batches."""
     assert not isinstance(seen, Fault), seen
     assert isinstance(seen, StateAt), seen
     assert (seen.state, seen.version) == (balance_of(batches), len(batches))

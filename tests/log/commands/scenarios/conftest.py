@@ -1,11 +1,10 @@
-"""Every scenario runs on each pair of an engine below and a projection above.
+"""Runs each scenario on combinations of a storage engine and a projection backend.
 
-Engines: memory (the only one that only virtual time moves), SQLite in a file, PostgreSQL. Projections:
-replicas that fold for themselves, and replicas that share PostgreSQL. `make test` runs each scenario on
-three of the pairs, in which every engine and both projections are met; `make long` runs the others.
+The engines are memory, SQLite and PostgreSQL. Only the first runs entirely in simulated time. A
+projection is either in each replica's memory or shared in PostgreSQL. Three combinations cover
+every engine and both backends, and ``make long`` runs the others.
 
-To select one projection or engine, use: ``@pytest.mark.parametrize("backend", ["memory"],
-indirect=True)``, and ``"engine"`` likewise.
+To select one, parametrize a test with ``"engine"`` or ``"backend"``, and ``indirect=True``.
 """
 
 from __future__ import annotations
@@ -42,7 +41,7 @@ LAYOUTS = (
     pytest.param("memory", "postgres", marks=pytest.mark.long),
     pytest.param("postgres", "postgres", marks=pytest.mark.long),
 )
-"""Where the log lives, and where folded states live."""
+"""Pairs of a storage engine and a projection backend."""
 
 
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
@@ -57,7 +56,7 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
 
 @pytest.fixture(autouse=True)
 def engine(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> str:
-    """Put an engine under the fleets of this test."""
+    """Select the storage engine of this test's fleets."""
     name: str = getattr(request, "param", "memory")
     opener: Any = open_memory_engine
     if name == "sqlite":
@@ -79,7 +78,7 @@ def engine(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch, tmp_
 
 @pytest.fixture(autouse=True)
 def backend(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> str:
-    """Put the fleets of this test on a projection."""
+    """Select the projection backend of this test's fleets."""
     name: str = getattr(request, "param", "memory")
     make: Any = make_memory_projection
     if name == "postgres":

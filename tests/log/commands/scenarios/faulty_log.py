@@ -30,12 +30,12 @@ from landed.log.model import (
 
 @dataclass(frozen=True)
 class LoseResponse:
-    """The write arrives and is validated, and the response is lost."""
+    """The log processes the write, but the response is lost."""
 
 
 @dataclass(frozen=True)
 class LoseRequest:
-    """The write leaves and never arrives."""
+    """The write is sent, but never reaches the log."""
 
 
 @dataclass(frozen=True)
@@ -47,7 +47,7 @@ class DelayApply:
 
 @dataclass(frozen=True)
 class Respond:
-    """The log responds with this error, and has done nothing."""
+    """The request fails with this error, and has no effect."""
 
     error: LandedError
 
@@ -61,7 +61,7 @@ class ReportVersion:
 
 @dataclass(frozen=True)
 class Pass:
-    """Nothing special."""
+    """The request passes without a fault."""
 
 
 Fault = LoseResponse | LoseRequest | DelayApply | Respond | ReportVersion | Pass
@@ -83,12 +83,12 @@ class Pause:
 
 
 class FaultyLog:
-    """One replica's way to the log. Faults are scripted for the next writes or reads, in order."""
+    """One replica's log client. It applies scripted faults to the next requests, in order."""
 
     def __init__(self, log: Log) -> None:
         self._log = log
         self.writes: list[Write] = []
-        """What was handed over for sending, in order, faults included."""
+        """Every attempted write in order, including those that got a fault."""
         self.reads: list[Read] = []
         self.details_requested = 0
         self.write_script: deque[Fault] = deque()
@@ -102,7 +102,7 @@ class FaultyLog:
         self._late: list[asyncio.Task[None]] = []
 
     def swap(self, log: Log) -> None:
-        """Put another log behind this address."""
+        """Send later requests to another log, as after a restore."""
         self._log = log
 
     def on_write(self, *faults: Fault) -> None:
@@ -114,13 +114,14 @@ class FaultyLog:
         self.read_script.extend(faults)
 
     def on_details(self, *errors: LandedError) -> None:
-        """Script the next questions for details."""
+        """Script the next calls of ``details``."""
         self.details_script.extend(errors)
 
     def pause(self, point: str) -> Pause:
-        """Stop the next request at a point.
+        """Pause the next request that reaches ``point``.
 
-        ``before_read``, ``after_read``, ``before_send``, ``after_send``, ``before_info``.
+        The points are ``before_read``, ``after_read``, ``before_send``, ``after_send`` and
+        ``before_info``.
         """
         pause = Pause()
         self._pauses.setdefault(point, deque()).append(pause)
@@ -212,7 +213,7 @@ class FaultyLog:
 
     def _fail_if_down(self) -> None:
         if self.is_down:
-            raise ConnectFailedError("nobody listens there")
+            raise ConnectFailedError("connection refused")
 
     async def _pause_at(self, point: str) -> None:
         waiting = self._pauses.get(point)
@@ -221,7 +222,5 @@ class FaultyLog:
 
     async def _arrive_late(self, write: Write, delay_s: float) -> None:
         await asyncio.sleep(delay_s)
-        with suppress(
-            LandedError
-        ):  # rejected: a stale expected version makes late duplicates harmless
+        with suppress(LandedError):  # its expected version may be stale by now
             await self._log.write(write)

@@ -1,4 +1,4 @@
-"""Accounts that may be trimmed: a snapshot event stands for everything before it."""
+"""Accounts that can be trimmed, because a snapshot event replaces all earlier events."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ class SnapshotAccounts(Accounts):
 
 
 async def take_snapshot(fleet: Fleet, account: object, balance: int) -> None:
-    """An operator's tool writes the balance down, under its own client id."""
+    """Write a snapshot of the balance with another client id, as an operator's tool would."""
     event = Event.new(SNAPSHOT, b"%d" % balance, client_seq=1, event_id=None)
     await fleet.log.write(
         Write.to(account_key(account), [event], client_id=OTHER_CLIENT, expected_version=ANY)

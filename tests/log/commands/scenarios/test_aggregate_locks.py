@@ -1,4 +1,4 @@
-"""Commands of one process are serialized on an aggregate, instead of rejecting each other."""
+"""A process serializes its commands on an aggregate, so that they do not conflict."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A timeout on a write proves nothing. The loop keeps the sequence and refreshes the version."""
+"""A write that timed out may have committed. Its retry reads the log and reuses the sequence."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ async def test_a_command_whose_write_response_is_lost_finds_its_event_in_the_log
         outcome = expect_done(await a.deposit(X, 50, key("K1")))
         assert outcome.result.balance_cents == 150
         assert outcome.source is ResponseSource.ORIGINAL
-        assert a.sent_seqs() == [2], "it was found by catching up, before anything was sent again"
+        assert a.sent_seqs() == [2], "the catch-up must find the event before a resend"
         assert expect_done(await b.deposit(X, 50, key("K1"))).results == outcome.results
         assert await fleet.count(key("K1")) == 1
 

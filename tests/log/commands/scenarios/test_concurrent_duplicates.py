@@ -1,4 +1,4 @@
-"""Concurrent requests with the same key are resolved, not rejected. Every caller gets the same response."""
+"""Concurrent requests with the same idempotency key all get the same response."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ async def test_a_command_returns_the_original_response_if_its_duplicate_commits_
         outcome = expect_done(await request)
         assert outcome.source is ResponseSource.ORIGINAL
         assert outcome.results == first.results
-        assert len(a.log.writes) == 1, "its write met a conflict"
+        assert len(a.log.writes) == 1, "the conflicting write must not be resent"
 
 
 async def test_retrying_a_command_cancelled_after_sending_returns_the_original_response() -> None:

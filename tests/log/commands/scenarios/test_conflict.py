@@ -1,4 +1,4 @@
-"""A conflict means that the world has changed: look first, decide again, take a fresh sequence."""
+"""After a version conflict, a command reads the log, decides again and recomputes its sequence."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ async def test_a_version_conflict_with_another_replica_is_retried_with_a_new_cli
         await b.deposit(X, 7, key("K2"))
         pause.resume()
         assert expect_done(await request).result.balance_cents == 157
-        assert a.sent_seqs() == [2, 3], "the held one would only ever bounce"
+        assert a.sent_seqs() == [2, 3], "the other replica has used sequence 2"
         assert a.owner_queries() == []
 
 
@@ -67,7 +67,7 @@ async def test_a_version_conflict_after_a_write_timeout_does_not_duplicate_the_d
         outcome = expect_done(await request)
         assert outcome.source is ResponseSource.ORIGINAL
         assert len(a.log.writes) >= 3
-        assert set(a.sent_seqs()) == {2}, "nothing was visible, so nothing else was free"
+        assert set(a.sent_seqs()) == {2}, "no read has shown sequence 2 as used"
         assert await fleet.count(key("K1")) == 1
 
 
@@ -110,7 +110,7 @@ async def test_a_command_returns_unknown_instead_of_a_rejection_while_its_earlie
         outcome = await a.loop.execute(command)
         assert isinstance(outcome, Unresolved), outcome
         await a.log.wait_for_delayed_writes()
-        assert await fleet.count(key("K1")) == 1, "and it did land"
+        assert await fleet.count(key("K1")) == 1, "the delayed write must have committed"
         again = expect_done(await a.deposit(X, 50, EventId(key("K1"))))
         assert again.source is ResponseSource.ORIGINAL
 
@@ -153,7 +153,7 @@ async def test_a_version_conflict_is_reported_as_retryable_once_a_read_shows_the
 async def test_a_version_conflict_is_an_unknown_outcome_until_a_read_shows_the_competing_write(
     then,
 ) -> None:
-    """The winner was not durable and its flush failed, so a delayed duplicate can still land."""
+    """The competing write may fail to commit, so a delayed duplicate can still succeed."""
     async with open_fleet(1) as fleet:
         (a,) = fleet.replicas
         a.log.on_write(Respond(VersionConflictError(expected=1, actual=2)), *[Respond(then)] * 4)

@@ -58,7 +58,7 @@ async def test_retrying_a_withdrawal_that_emptied_the_account_returns_the_origin
         assert first.result.balance_cents == 0
         for replica in (a, b):
             again = await replica.withdraw(X, 100, key("K1"))
-            assert isinstance(again, Done), "business rules ran before the hit check"
+            assert isinstance(again, Done), "business rules ran before the key was looked up"
             assert again.results == first.results
 
 

@@ -1,4 +1,4 @@
-"""Many replicas, one client id, nothing in common but the log."""
+"""Several replicas that share a client id and a log."""
 
 from __future__ import annotations
 
@@ -66,7 +66,7 @@ async def test_a_request_already_written_under_an_unknown_client_id_returns_unkn
         a, b = fleet.replicas
         await fleet.deposit_as_other_client(X, 50, event_id=key("K1"))
         assert await b.loop.read_state(account_key(X)) == StateAt(150, 2)
-        for replica in (a, b):  # found while it folds, and among what it has folded before
+        for replica in (a, b):  # A finds the event while catching up, and B has already read it
             outcome = await replica.deposit(X, 50, key("K1"))
             assert isinstance(outcome, Unresolved)
             assert (outcome.applied, str(OTHER_CLIENT) in outcome.detail) == (Applied.UNKNOWN, True)

@@ -1,4 +1,4 @@
-"""The window: how long a retry gets its response, measured by the server's clock alone."""
+"""The idempotency window, during which a retry gets the stored response."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from tests.log.commands.scenarios.fleet import X, expect_done, key, open_fleet
 
 DAY_MS = 86_400_000
 RETENTION_S = 100.0
-"""Window and margin of the default policy."""
+"""The default policy's idempotency window plus its margin."""
 
 
 async def test_a_retry_is_replayed_within_the_idempotency_window_and_executed_after_it() -> None:

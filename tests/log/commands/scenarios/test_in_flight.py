@@ -1,4 +1,4 @@
-"""2013: one of the fleet's writes is accepted and not yet durable. Success now could be a false ack."""
+"""Error 2013: an uncommitted write holds the client sequence, and may still be rolled back."""
 
 from __future__ import annotations
 

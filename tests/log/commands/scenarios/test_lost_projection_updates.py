@@ -1,4 +1,4 @@
-"""Between the log and the projection: whatever is lost there, the log has it."""
+"""A projection recovers its lost updates from the log."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ async def test_a_command_succeeds_and_its_retry_is_replayed_even_if_the_projecti
         assert first.source is ResponseSource.FRESH
         assert ("loop.record_failed") in [name for name, _ in a.emitted]
         (view,) = await a.projection.load((a.key_of(X),), key("K1"), fleet.domain)
-        assert (view.version, view.recorded) == (1, None), "neither moved without the other"
+        assert (view.version, view.recorded) == (1, None), "the update must be atomic"
         for replica in (b, a):
             again = expect_done(await replica.deposit(X, 50, key("K1")))
             assert (again.source, again.results) == (ResponseSource.ORIGINAL, first.results)

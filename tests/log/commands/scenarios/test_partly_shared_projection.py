@@ -1,7 +1,7 @@
-"""Share both or share neither: a shared cursor with an index of one's own writes twice.
+"""Replicas that share a projection's cursor must also share its stored responses.
 
-The broken shape cannot be configured; it exists only here, as a patch, to show that these tests
-would see it.
+Otherwise a retry is written twice. Landed cannot be configured that way, so this module builds such
+a projection to show that the audit detects the duplicate.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ class _Cursors(dict[Any, Any]):
 
 
 class HalfShared(FaultyProjection):
-    """Folds into shared cursors, and does not share its stored responses."""
+    """A projection that shares its states and cursors, but not its stored responses."""
 
     def __init__(self, shared: _Cursors, inner: MemoryProjection[Any]) -> None:
         super().__init__(inner)
@@ -73,7 +73,7 @@ async def _retry_with_half_shared_projections() -> None:
             replica.use(HalfShared(shared, inner))
         await _retry_on_the_other_replica(fleet)
         assert expect_done(fleet.last_outcome).source is ResponseSource.FRESH, (
-            "no error fires anywhere"
+            "the retry executes again"
         )
         assert await fleet.count(key("K1")) == 2
 

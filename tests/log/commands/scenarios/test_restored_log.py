@@ -31,7 +31,7 @@ async def two_logs(lost: int, restored: int) -> AsyncIterator[tuple[Replica, Fle
         yield replica, after
         # The audits compare each fleet's calls with its own log.
         after.calls, before.calls, before.replicas = before.calls, [], []
-        before.shared.clear()  # the old log's fold may hold what was read before the restore was noticed
+        before.shared.clear()  # it may hold events that were read before the restore was noticed
 
 
 async def test_a_command_is_not_decided_on_a_state_that_a_restore_has_lost() -> None:

@@ -1,4 +1,4 @@
-"""Scan on miss: for services that must honour late retries and cannot widen their window."""
+"""With ``scan_horizon_s``, a command searches the log for a key that has no stored response."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Two requests share one client id and pick one sequence. A 2002 is never taken at face value."""
+"""Error 2002: the client sequence is taken, so the command checks which request has used it."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ async def test_a_write_whose_conflict_response_is_lost_is_retried_with_a_new_cli
 async def _commit_duplicate_after_read(
     fleet: Fleet, a: Replica, b: Replica, *, name: str = "K1"
 ) -> None:
-    """B lands A's request while A, which has caught up already, is about to hear 2002."""
+    """Commit the request ``name`` on B after A's read, and fail A's write with error 2002."""
     a.log.on_write(Respond(TAKEN))
     pause = a.log.pause("after_read")
     request = a.start_deposit(X, 50, key("K1"))
@@ -79,7 +79,7 @@ async def test_a_command_returns_unknown_if_its_used_client_sequence_is_only_on_
         a.log.on_write(Respond(TAKEN))
         outcome = await a.deposit(X, 50, key("K1"))
         assert isinstance(outcome, Unresolved), outcome
-        assert len(a.log.writes) == 1, "it must not go round again under a fresh number"
+        assert len(a.log.writes) == 1, "the write must not be resent with a new sequence"
         owner_read = a.log.reads[-1].filters
         assert owner_read.include_client == fleet.identity.client_id
         assert (owner_read.min_client_seq, owner_read.max_client_seq) == (2, 2)
@@ -109,7 +109,7 @@ async def test_a_command_returns_unknown_if_the_event_that_used_its_client_seque
         outcome = fleet.last_outcome
         assert isinstance(outcome, Unresolved), outcome
         assert outcome.applied is Applied.UNKNOWN
-        assert len(a.log.writes) == 1, "no fresh sequence in the call that learned nothing"
+        assert len(a.log.writes) == 1, "the write must not be resent with a new sequence"
         again = expect_done(await a.deposit(X, 50, key("K1")))
         assert again.source is ResponseSource.ORIGINAL
         assert await fleet.count(key("K1")) == 1

@@ -1,4 +1,4 @@
-"""Two aggregates, one request: all or nothing, and one response for both parts."""
+"""A command on two aggregates commits atomically, and has one response for both."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ async def test_a_retried_transfer_gets_a_rebuilt_response_if_one_accounts_stored
         await a.transfer(X, Y, 30, key("K1"))
         await fleet.pass_time(80.0)
         await a.deposit(Y, 7, key("newer on Y"))
-        # Y's tip is new, so its part has 20 s left on B; X's part is X's own tip and has 100 s.
+        # A response ages relative to its account's newest event. On B, Y's has 20 s left and X's 100 s.
         await b.loop.read_state(b.key_of(Y))
         await b.loop.read_state(b.key_of(X))
         await fleet.pass_time(30.0)
@@ -61,7 +61,7 @@ async def test_a_transfer_returns_the_original_response_if_its_duplicate_is_foun
     async with open_fleet(2) as fleet:
         a, b = fleet.replicas
         a.log.on_write(Respond(TAKEN))
-        # Catch-up of X and of Y, then the owner of X's sequence, which is hidden.
+        # The catch-ups of X and Y succeed. The lookup of who used X's sequence fails.
         a.log.on_read(Pass(), Pass(), Respond(HIDDEN))
         first, second = a.log.pause("after_read"), a.log.pause("after_read")
         first.resume()
@@ -143,7 +143,7 @@ async def test_retrying_a_committed_transfer_reports_it_as_applied_after_one_acc
         outcome = await a.transfer(X, Y, 30, key("K1"))
         assert isinstance(outcome, Fault), outcome
         assert outcome.kind is FaultKind.CLOSED
-        assert outcome.applied is Applied.APPLIED, "Y still shows it"
+        assert outcome.applied is Applied.APPLIED, "account Y still has the event"
 
 
 async def test_a_committed_transfer_with_one_unreadable_account_is_reported_as_applied_without_balances() -> (

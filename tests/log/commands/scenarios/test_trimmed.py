@@ -1,4 +1,4 @@
-"""Trimmed and deleted aggregates: nothing is invented, nothing is recreated, nothing is guessed."""
+"""Commands on trimmed and deleted aggregates."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ async def test_a_command_finds_the_duplicate_that_used_its_client_sequence_on_a_
         a, b = fleet.replicas
         await _six_versions(fleet, a, b)
         await fleet.trim(X, 5)
-        # The first attempt rests on what the replica holds, and the second on what it has read.
+        # The first attempt uses the cached state, and the second one follows a read.
         a.log.on_write(*[Respond(SequenceTakenError(highest_seq=7, attempted_seq=7))] * 2)
         pause = a.log.pause("after_read")
         request = a.start_deposit(X, 50, key("K1"))
@@ -55,9 +55,7 @@ async def test_a_command_returns_unknown_if_a_trimmed_event_used_its_client_sequ
         outcome = await a.deposit(X, 50, key("K1"))
         assert isinstance(outcome, Unresolved), outcome
         assert outcome.applied is Applied.UNKNOWN
-        assert a.sent_seqs() == [1], (
-            "no fresh sequence in the call that learned the highest sequence"
-        )
+        assert a.sent_seqs() == [1], "only the caller's retry may use a new sequence"
         again = expect_done(await a.deposit(X, 50, key("K1")))
         assert a.sent_seqs() == [1, 7]
         assert (again.source, again.result.balance_cents) == (ResponseSource.FRESH, 155)
@@ -103,7 +101,7 @@ async def test_a_deleted_account_rejects_new_commands_but_replays_stored_respons
             assert isinstance(outcome, Fault), outcome
             assert (outcome.kind, outcome.applied) == (FaultKind.CLOSED, Applied.NOT_APPLIED)
             seen = await replica.loop.read_state(replica.key_of(X))
-            assert isinstance(seen, Fault), "a closed account is not an empty one"
+            assert isinstance(seen, Fault), "a deleted account must not appear empty"
         assert await fleet.history(X) == []
         again = expect_done(await a.deposit(X, 50, key("K1")))
         assert (again.source, again.results) == (ResponseSource.ORIGINAL, first.results)
@@ -120,7 +118,7 @@ async def test_a_deleted_account_is_not_recreated_even_where_the_log_would_allow
         assert a.log.details_requested == 1
         cold = await b.deposit(X, 1, key("K3"))
         assert isinstance(cold, Fault), cold
-        assert cold.kind is FaultKind.CLOSED, "a conflict that reports a version was looked into"
+        assert cold.kind is FaultKind.CLOSED, "the conflict must lead to a details request"
         assert b.log.details_requested == 1
         assert await fleet.history(X) == []
 

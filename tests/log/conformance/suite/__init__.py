@@ -1,6 +1,6 @@
-"""What every storage engine must do, one function for each sentence.
+"""The conformance suite for storage engines. Each requirement is one function.
 
-Start with registry.py; trial.py is the harness.
+registry.py collects the requirements, and harness.py has the helpers that they use.
 """
 
 from tests.log.conformance.suite.harness import LogUnderTest, Opener

@@ -1,4 +1,4 @@
-"""Requirements: what a write appends, and which numbers it gets."""
+"""Requirements for appending events and numbering them."""
 
 from __future__ import annotations
 

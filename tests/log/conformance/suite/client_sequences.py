@@ -1,4 +1,4 @@
-"""Requirements: client sequences, taken and in flight."""
+"""Requirements for deduplication by client sequence."""
 
 from __future__ import annotations
 

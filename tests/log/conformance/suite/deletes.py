@@ -1,4 +1,4 @@
-"""Requirements: delete and recreate, and that deleted generations stay unreadable."""
+"""Requirements for deleting and recreating aggregates."""
 
 from __future__ import annotations
 
@@ -131,7 +131,7 @@ async def an_aggregate_recreated_with_continued_versions_never_reuses_one(
     assert await log.append(write(key(), 5)) == 5
     await log.restart()
     assert await log.append(write(key(), 6)) == 6
-    assert (await log.details(key())).first_version == 5, "a first version ends with its generation"
+    assert (await log.details(key())).first_version == 5, "the trim must not outlast the delete"
 
 
 @requirement()

@@ -1,4 +1,4 @@
-"""Requirements: flushes that fail, groups, and settings that are frozen."""
+"""Requirements for failed commits, the order of responses, and closing and reopening a log."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ async def a_failed_commit_changes_nothing_and_uses_up_no_version_or_client_seque
     duplicate = log.submit(write(key(2), 1))
     log.fail_next()
     log.release()
-    assert await duplicate == SequenceInFlight(key(2), 1, 1), "both were accepted"
+    assert await duplicate == SequenceInFlight(key(2), 1, 1), "the first write is pending"
     for response in failed:
         expect(Unknown, await response)
     assert await log.details(key()) == before
@@ -104,7 +104,9 @@ async def the_log_refuses_to_reopen_with_different_sharding_settings(
         except IncompatibleStorageError:
             pass
         else:
-            raise AssertionError(f"it opened with {limits.num_shards} by {limits.routing_rule}")
+            raise AssertionError(
+                f"reopened with {limits.num_shards} shards by {limits.routing_rule}"
+            )
     await log.restart()
     assert await log.submit(write(key(), 1)) == SequenceTaken(key(), 1, 1)
 

@@ -1,4 +1,4 @@
-"""Requirements: the feed of all aggregates: no gap, one order, and it waits."""
+"""Requirements for the feed, which lists the changes of all aggregates in one order."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Requirements: what filters select, and that a cursor carries over what they leave out."""
+"""Requirements for read filters and their pagination."""
 
 from __future__ import annotations
 
@@ -133,7 +133,7 @@ async def a_paginated_filtered_read_reaches_a_match_after_many_other_events(
     found = [batch.version for page in pages for batch in page.batches]
     assert found == [31]
     cursors = [page.next_version for page in pages[:-1]]
-    assert cursors == sorted(set(cursors), key=lambda cursor: cursor or 0), "each one moves on"
+    assert cursors == sorted(set(cursors), key=lambda cursor: cursor or 0), "cursors must advance"
 
 
 @requirement(max_response_size=1000)

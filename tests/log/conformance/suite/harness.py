@@ -1,4 +1,4 @@
-"""An engine on trial: the engine, the controls, and short words for what requirements do to it."""
+"""The harness of the conformance suite: a wrapper around a storage engine, and request builders."""
 
 from __future__ import annotations
 
@@ -42,13 +42,13 @@ C: Final = ClientId(UUID(int=0xC))
 
 
 Opener = Callable[[Limits], Awaitable[Engine]]
-"""Open the log on trial; called again after a close, it must open the same data."""
+"""Opens the log under test. After a close, another call must reopen the same data."""
 
 _Response = TypeVar("_Response", bound=LogResponse)
 
 
 class LogUnderTest:
-    """One engine with data of its own. ``engine`` changes when it is restarted."""
+    """A storage engine with fault injection and request helpers. A restart replaces ``engine``."""
 
     def __init__(self, opener: Opener, limits: Limits) -> None:
         self._opener = opener
@@ -62,10 +62,10 @@ class LogUnderTest:
         )
 
     async def close(self) -> None:
-        """Close the engine; its data stays."""
+        """Close the engine without deleting its data."""
         await self.engine.close()
 
-    # --- controls
+    # --- restarts and fault injection
 
     async def restart(self, limits: Limits | None = None) -> None:
         """Close and open again, possibly with other limits."""
@@ -73,55 +73,54 @@ class LogUnderTest:
         await self.start(limits)
 
     def hold(self) -> None:
-        """Keep what is accepted from now on in flight."""
+        """Block commits until ``release``, so that accepted writes stay pending."""
         self._gate.hold()
 
     def release(self) -> None:
-        """Let it go to the disk."""
+        """Let the pending writes commit."""
         self._gate.release()
 
     def fail_next(self) -> None:
-        """Make the next flush fail, with nothing stored."""
+        """Make the next commit fail without storing anything."""
         self._gate.fails_next = True
 
     async def reclaim(self) -> None:
-        """Drop everything dead."""
+        """Garbage-collect all trimmed and deleted events."""
         while await self.engine.reclaim():
             pass
 
-    # --- words
+    # --- requests
 
     def submit(self, request: Request) -> asyncio.Future[LogResponse]:
-        """Submit now, await later."""
+        """Submit a request immediately, and return a future for its response."""
         return submit_request(self.engine, request)
 
     def submit_all(self, requests: Iterable[Request]) -> asyncio.Future[list[LogResponse]]:
-        """Submit all now, in order."""
         return submit_all(self.engine, requests)
 
     async def append(self, write: Write) -> int:
-        """Write what must land; returns the version of its first part."""
+        """Submit a write, assert that it commits, and return its first aggregate's new version."""
         return expect(Appended, await self.submit(write)).versions[0]
 
     async def trim(self, key: AggregateKey, keep_from: int, client: ClientId = A) -> None:
-        """Trim what must be trimmed."""
+        """Trim an aggregate, and assert success."""
         expect(Trimmed, await self.submit(Trim(key, keep_from, client)))
 
     async def delete(
         self, key: AggregateKey, *, recreate: bool = False, continue_versions: bool = False
     ) -> None:
-        """Delete what must be deleted."""
+        """Delete an aggregate, and assert success."""
         expect(
             Deleted,
             await self.submit(delete(key, recreate=recreate, continue_versions=continue_versions)),
         )
 
     async def details(self, key: AggregateKey) -> Details:
-        """Details that must be there."""
+        """Return the details of an aggregate, which must exist."""
         return expect(Details, await self.submit(GetDetails(key)))
 
     async def pages(self, key: AggregateKey, filters: ReadFilters) -> list[Page]:
-        """Read page after page to the end, as a caller does."""
+        """Return all pages of a read."""
         pages = [expect(Page, await self.submit(Read(key, filters)))]
         while (following := pages[-1].next_version) is not None:
             read = Read(key, filters._replace(from_version=following))
@@ -131,35 +130,35 @@ class LogUnderTest:
     async def batches(
         self, key: AggregateKey, from_version: int = 1, **filters: Any
     ) -> list[Batch]:
-        """Every batch from a version on that the filters leave."""
+        """Return all batches from ``from_version`` on that match the filters."""
         chosen = ReadFilters(from_version)._replace(**filters)
         return [batch for page in await self.pages(key, chosen) for batch in page.batches]
 
     async def until(self, condition: Callable[[], Awaitable[bool]]) -> None:
-        """Ask again until it is so, letting the engine work in between."""
-        while not await condition():  # a reader who polls is what is shown
+        """Poll until the condition is true."""
+        while not await condition():
             await asyncio.sleep(0.001)
 
     async def versions(self, key: AggregateKey, from_version: int = 1) -> list[int]:
-        """The versions that can be read."""
+        """Return the readable versions."""
         return [batch.version for batch in await self.batches(key, from_version)]
 
     async def client_sequences(
         self, key: AggregateKey, from_version: int = 1
     ) -> list[tuple[ClientId, int]]:
-        """Who wrote which sequence, event by event."""
+        """Return the client id and client sequence of each event."""
         batches = await self.batches(key, from_version)
         return [(b.client_id, event.client_seq) for b in batches for event in b.events]
 
     async def entries(self, after: int = 0, limit: int = 1_000) -> list[FeedEntry]:
-        """The whole feed after a position."""
+        """Return all feed entries after a position."""
         entries: list[FeedEntry] = []
         while True:
             page = expect(FeedPage, await self.submit(FeedRead(after, limit)))
             entries.extend(page.entries)
             if page.is_at_end:
                 return entries
-            assert page.next_after > after, "a page that is not the last moves on"
+            assert page.next_after > after, "the cursor must advance"
             after = page.next_after
 
 
@@ -169,12 +168,12 @@ def submit_all(engine: Engine, requests: Iterable[Request]) -> asyncio.Future[li
 
 
 def key(id: int = 1, *, type: int = 2, org: int = 1) -> AggregateKey:
-    """An aggregate by a small number."""
+    """Build an aggregate key from small integers."""
     return AggregateKey(UUID(int=org), UUID(int=type), UUID(int=id))
 
 
 def events(*seqs: int, value: bytes = b"v", type_major: int = 1) -> tuple[Event, ...]:
-    """Events with these sequences, each with an id made from its sequence."""
+    """Build one event for each client sequence, with an id that is derived from it."""
     return tuple(
         Event.new(type_major, value, client_seq=seq, event_id=UUID(int=1_000_000 + seq))
         for seq in seqs
@@ -189,7 +188,10 @@ def part(
     enforce: bool = True,
     value: bytes = b"v",
 ) -> Part:
-    """A part of one event a sequence; ``at`` is the version it insists on."""
+    """Build one aggregate's part of a write, with an event for each client sequence.
+
+    ``at`` is the expected version, and ``enforce`` turns on deduplication by client sequence.
+    """
     return Part(to, events(*seqs, value=value), at, create, enforce)
 
 
@@ -203,7 +205,7 @@ def write(
     enforce: bool = True,
     value: bytes = b"v",
 ) -> Write:
-    """A write of one part, likewise."""
+    """Build a write to one aggregate. See ``part`` for the arguments."""
     return Write(
         client, (part(to, *seqs, at=at, create=create, enforce=enforce, value=value),), user
     )
@@ -215,7 +217,7 @@ def delete(
     recreate: bool = False,
     continue_versions: bool = False,
 ) -> Delete:
-    """A delete of these aggregates, all with the same options."""
+    """Build a delete that has the same options for each aggregate."""
     return Delete(A, tuple(DeletePart(each, at, recreate, continue_versions) for each in keys))
 
 

@@ -1,4 +1,4 @@
-"""Requirements: failures that people reported elsewhere."""
+"""Requirements that come from failures reported for other systems."""
 
 from __future__ import annotations
 

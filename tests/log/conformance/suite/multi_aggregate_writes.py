@@ -1,4 +1,4 @@
-"""Requirements: one write to several aggregates is all or nothing."""
+"""Requirements for atomic writes to several aggregates."""
 
 from __future__ import annotations
 

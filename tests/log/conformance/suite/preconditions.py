@@ -1,4 +1,4 @@
-"""Requirements: shape, existence, the expected version, and the order of the checks."""
+"""Requirements for the validation of a write, and for the order of its checks."""
 
 from __future__ import annotations
 
@@ -163,7 +163,7 @@ async def a_write_queued_behind_a_delete_succeeds_if_the_delete_fails_to_commit(
     log.fail_next()
     log.release()
     expect(Unknown, await gone)
-    assert await closed == Appended((2,)), "the delete never happened, so nothing was closed"
+    assert await closed == Appended((2,)), "the delete was rolled back"
     assert await missing == VersionConflict(key(), 1, 2)
     assert await log.versions(key()) == [1, 2]
 

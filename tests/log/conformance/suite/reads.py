@@ -1,4 +1,4 @@
-"""Requirements: pages, cursors, details."""
+"""Requirements for reads, pagination and aggregate details."""
 
 from __future__ import annotations
 
@@ -181,7 +181,7 @@ async def an_aggregates_details_report_a_trim_as_its_last_change(log: LogUnderTe
         assert (details.last_client_id, details.last_user_id) == (B, user)
         await log.restart()
     await log.trim(key(), 1)
-    assert (await log.details(key())).last_client_id == B, "a trim without effect is no record"
+    assert (await log.details(key())).last_client_id == B, "a no-op trim is not recorded"
 
 
 @requirement()

@@ -30,13 +30,13 @@ _SECTIONS: Final = (
 
 @dataclass(frozen=True, slots=True)
 class Requirement:
-    """One sentence an engine must satisfy, and the function that shows it."""
+    """One behavior that every storage engine must have, and the function that checks it."""
 
     name: str
     settings: dict[str, int]
-    """Limits it needs set; every requirement gets a log of its own."""
+    """The fields of ``Limits`` that it overrides."""
     check: RequirementCheck
-    """Raises AssertionError where the engine fails."""
+    """Raises ``AssertionError`` if the engine fails the requirement."""
 
     @property
     def sentence(self) -> str:
@@ -64,7 +64,7 @@ def requirement(**settings: int) -> Callable[[RequirementCheck], RequirementChec
 
 
 def all_requirements() -> tuple[Requirement, ...]:
-    """Every requirement, in the order of the chapters."""
+    """Return all requirements, in the order of their sections."""
     for section in _SECTIONS:
         importlib.import_module(f"tests.log.conformance.suite.{section}")
     return tuple(_requirements.values())

@@ -1,4 +1,4 @@
-"""The list of requirements, run on scratch logs of the engines there are."""
+"""Runs the requirements on temporary logs."""
 
 from __future__ import annotations
 
@@ -21,23 +21,23 @@ if TYPE_CHECKING:
     from landed.log.postgres.dsn import Dsn
 
 TIMEOUT_S: Final = 30.0
-"""For one requirement; most take milliseconds."""
+"""The timeout of one requirement. Most take milliseconds."""
 
 MakeLog = Callable[[], AbstractContextManager[Opener]]
-"""Makes one log, which is gone when the block ends."""
+"""Creates a log, and deletes it at the end of the block."""
 
 
 class Result(NamedTuple):
-    """What came of one requirement on one engine."""
+    """The result of one requirement on one engine."""
 
     requirement: Requirement
     engine: str
     failure: str
-    """Where and how it failed; empty if it is held."""
+    """The failure's location and message, or an empty string if the requirement passed."""
 
 
 def run_all(requirements: Sequence[Requirement], engines: dict[str, MakeLog]) -> Iterator[Result]:
-    """Hold every engine to every requirement, each on a log of its own."""
+    """Check each requirement on a new log of each engine."""
     for requirement in requirements:
         for engine, make_log in engines.items():
             with make_log() as opener:
@@ -57,7 +57,7 @@ async def _check_requirement(requirement: Requirement, opener: Opener) -> str:
         finally:
             log.release()
             await log.close()
-    except Exception as error:  # noqa: BLE001  # whatever it is, this one is not held
+    except Exception as error:  # noqa: BLE001  # any error fails the requirement
         frame = traceback.extract_tb(error.__traceback__)[-1]
         description = f"{error!r}" if str(error) else f"{type(error).__name__}: {frame.line}"
         return f"{Path(frame.filename).name}:{frame.lineno}: {description}"
@@ -66,7 +66,7 @@ async def _check_requirement(requirement: Requirement, opener: Opener) -> str:
 
 @contextmanager
 def in_memory() -> Iterator[Opener]:
-    """A log in memory that outlives its writer, as a file would."""
+    """Create an in-memory log whose data survives a restart of the engine."""
     from landed.log.storage.sqlite.engine import SqliteEngine
     from tests.support.memory_store import MemoryStore
 
@@ -85,7 +85,7 @@ def in_memory() -> Iterator[Opener]:
 
 @contextmanager
 def on_sqlite() -> Iterator[Opener]:
-    """A log in a file of a folder that is removed."""
+    """Create a SQLite log in a temporary directory."""
     from landed.log.storage.sqlite import open_sqlite
 
     with TemporaryDirectory(prefix="landed-conform-") as folder:
@@ -97,7 +97,7 @@ def on_sqlite() -> Iterator[Opener]:
 
 
 def on_postgres(dsn: Dsn) -> MakeLog:
-    """A log in this database, which must have none; its tables are dropped."""
+    """Return a factory of temporary logs in a database that has no ``landed`` schema."""
 
     @contextmanager
     def make_log() -> Iterator[Opener]:
@@ -110,7 +110,7 @@ def on_postgres(dsn: Dsn) -> MakeLog:
         with open_connection(dsn) as connection:
             if connection.execute("SELECT to_regnamespace('landed')").fetchone() != (None,):
                 raise ConfigurationError(
-                    f"{dsn.label} has a schema 'landed' already: name an empty database"
+                    f"{dsn.label} already has a schema 'landed'. Use an empty database."
                 )
             try:
                 yield open_log

@@ -1,4 +1,4 @@
-"""Requirements: the first version rises, and only rises."""
+"""Requirements for trimming the old versions of an aggregate."""
 
 from __future__ import annotations
 
@@ -115,7 +115,7 @@ async def a_trim_queued_behind_a_larger_one_takes_effect_if_that_one_fails_to_co
     log.release()
     expect(Unknown, await larger)
     assert await smaller == Trimmed()
-    assert (await log.details(key())).first_version == 5, "it took effect by itself"
+    assert (await log.details(key())).first_version == 5, "the smaller trim must apply"
 
 
 @requirement()

@@ -1,4 +1,4 @@
-"""Rows and statements without a server: a changed column is noticed, whichever it is."""
+"""The checksums of the PostgreSQL log's rows and released migrations. No server is needed."""
 
 from __future__ import annotations
 

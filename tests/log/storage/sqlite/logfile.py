@@ -48,7 +48,7 @@ def event(seq: int, value: bytes = b"value") -> Event:
 
 
 class LogFile:
-    """One open store."""
+    """An open ``SqliteStore`` with synchronous helpers."""
 
     def __init__(self, path: Path, **settings: object) -> None:
         self.path = path
@@ -61,7 +61,7 @@ class LogFile:
     def position(self) -> int:
         return self.store.find_newest()[0]
 
-    # --- changes, a transaction each
+    # --- changes, each in its own transaction
 
     def commit(self, *changes: Mutation) -> None:
         arrivals = [WaitingChange(change, lambda _: None) for change in changes]
@@ -89,7 +89,7 @@ class LogFile:
         clients: tuple[ClientId, ...] = (A,),
         value: bytes = b"value",
     ) -> None:
-        """A batch for each sequence and key, all in one group; the clients take turns."""
+        """Commit a batch for each sequence and key in one transaction, rotating through the clients."""
         self.commit(
             *(
                 Write(
@@ -149,6 +149,6 @@ def opened(path: Path, **settings: object) -> Iterator[LogFile]:
 
 @contextmanager
 def raw(path: Path) -> Iterator[sqlite3.Connection]:
-    """The file itself, behind the store's back."""
+    """Open the file directly, bypassing the store."""
     with closing(sqlite3.connect(path, isolation_level=None)) as connection:
         yield connection

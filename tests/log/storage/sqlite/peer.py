@@ -26,7 +26,7 @@ from tests.support.process_output import kill_with_children, next_line
 
 
 class Peer:
-    """The test's end of the process."""
+    """The test's handle on the other process."""
 
     def __init__(self, process: subprocess.Popen[str]) -> None:
         self.process = process

@@ -1,4 +1,4 @@
-"""Connections: flushed fully, never left inside a transaction, never upgraded by surprise."""
+"""The SQLite log's durability settings, lock timeouts and timestamps."""
 
 import sqlite3
 import threading

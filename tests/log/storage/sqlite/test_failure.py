@@ -49,7 +49,7 @@ def fill_up(log: LogFile) -> int:
 
 @contextmanager
 def small_disk(folder: Path, size: int) -> Iterator[Path]:
-    """A file system of its own, which only root may make."""
+    """Mount a tmpfs of ``size`` bytes, which requires root."""
     folder.mkdir()
     mount = subprocess.run(
         ["mount", "-t", "tmpfs", "-o", f"size={size}", "none", str(folder)],
@@ -58,7 +58,7 @@ def small_disk(folder: Path, size: int) -> Iterator[Path]:
         check=False,
     )
     if mount.returncode:
-        pytest.skip("no right to mount a small file system")
+        pytest.skip("no permission to mount a small file system")
     try:
         yield folder
     finally:
@@ -102,7 +102,7 @@ except Exception as error:
 
 @pytest.mark.skipif(sys.platform != "linux", reason="limits the size of a file")
 def test_an_os_error_during_commit_is_reported_as_an_unknown_outcome(path: Path) -> None:
-    """A write that the operating system fails halfway, in a separate process."""
+    """The file size limit fails a write halfway. It applies to a whole process, hence the child."""
     child = forked.run([sys.executable, "-c", WRITE_UNTIL_IT_FAILS, str(path)], timeout=120)
     seq, is_known, kind = child.stdout.split()
     assert (is_known, kind) == ("False", "StorageError")

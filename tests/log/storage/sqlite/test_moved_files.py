@@ -32,7 +32,7 @@ async def _log(path: Path) -> SqliteEngine:
 
 
 def _copy_open_file(path: Path) -> None:
-    """What a service does that copies its own file."""
+    """Copy the file. Closing it afterwards releases this process's POSIX locks on it."""
     shutil.copy(path, path.with_name("copy.db"))
 
 
@@ -47,7 +47,7 @@ async def test_no_write_is_lost_when_the_open_log_file_is_copied_and_read_by_ano
     _copy_open_file(path)
     await asyncio.to_thread(subprocess.run, [sys.executable, "-c", _READ_SCRIPT, path], check=True)
     assert await submit_request(log, _write(2)) == Appended((2,))
-    for name in ("log.db", "log.db-wal"):  # as a kill leaves it
+    for name in ("log.db", "log.db-wal"):  # the files as a killed process would leave them
         shutil.copy(tmp_path / name, tmp_path / name.replace("log", "killed"))
     await log.close()
     with opened(tmp_path / "killed.db") as killed:
@@ -75,7 +75,7 @@ async def test_a_write_after_the_open_logs_files_are_removed_gets_an_unknown_out
     assert isinstance(result, Unknown)
     assert "removed, renamed or replaced while it was open" in str(result)
     assert log.is_stopped
-    # As a kill leaves it: what was acknowledged is in the file itself.
+    # The acknowledged write must be in the main file, even if the process is killed now.
     found = next(each for each in (path, tmp_path / "moved.db") if each.exists())
     shutil.copy(found, tmp_path / "killed.db")
     await log.close()

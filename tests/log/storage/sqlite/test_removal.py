@@ -1,4 +1,4 @@
-"""Trimmed and deleted events leave the file, and readers never see the removal early."""
+"""``reclaim`` removes trimmed and deleted events from all of the log's files."""
 
 import asyncio
 import re

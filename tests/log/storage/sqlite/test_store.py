@@ -1,4 +1,4 @@
-"""What is committed is what is read back: batches, heads, highest sequences, first versions and the feed."""
+"""The cost of the SQLite store's lookups and filtered reads."""
 
 from pathlib import Path
 from uuid import UUID
@@ -29,7 +29,7 @@ def path(tmp_path: Path) -> Path:
 
 
 def test_the_cost_of_a_lookup_and_a_read_does_not_grow_with_the_log(path: Path) -> None:
-    """The instructions SQLite runs are counted, not the time."""
+    """The cost is measured in SQLite's VM instructions, which are deterministic."""
 
     def steps(log: LogFile) -> int:
         ticks: list[None] = []

@@ -1,4 +1,4 @@
-"""Replicas of the account service on PostgreSQL, and callers that load them."""
+"""Replicas of the account service on PostgreSQL, and clients that generate load."""
 
 from __future__ import annotations
 
@@ -35,18 +35,17 @@ class Deployment:
         self._is_shared = projection == "postgres"
         self.replicas: list[Process] = []
         self.log = self.projection = ""
-        """The URLs that replicas find the log and the folded states by."""
+        """The URLs of the log and of the projection."""
         self.set_hosts(hosts)
         self._replica_count = 0
 
     def set_hosts(self, hosts: str) -> None:
-        """Replicas that are started from now on know these hosts of PostgreSQL."""
+        """Set the PostgreSQL hosts of the replicas that start from now on."""
         database = f"postgresql://postgres@{hosts}/postgres?connect_timeout=2"
         self.projection = database if self._is_shared else "memory"
         self.log = f"{database}&lock_wait_s=0.5&commit_wait_s=1"
 
     async def start(self, count: int) -> None:
-        """Start the replicas."""
         self.replicas = list(await asyncio.gather(*[self.replica() for _ in range(count)]))
 
     async def replica(self) -> Process:
@@ -61,7 +60,7 @@ class Deployment:
         )
 
     def end(self) -> None:
-        """Kill whatever is left."""
+        """Kill the replicas that are still running."""
         for process in self.replicas:
             process.__exit__()
 
@@ -75,10 +74,10 @@ class Load:
         self._rng = rng
         self._is_over = False
         self.read_probability = 0.2
-        """How often a caller reads a balance between two requests."""
+        """The probability that a caller reads a balance between two requests."""
 
     async def until_acknowledged(self, count: int) -> None:
-        """Wait for so many more successes."""
+        """Wait until ``count`` more requests have succeeded."""
         wanted = len(self._recorder.acknowledged) + count
         async with asyncio.timeout(RESPONSE_WITHIN_S):
             while len(self._recorder.acknowledged) < wanted:
@@ -86,7 +85,7 @@ class Load:
 
     @asynccontextmanager
     async def running(self) -> AsyncIterator[None]:
-        """Callers send requests during the block. Afterwards, each of them has its response."""
+        """Send requests during the block, and then wait for their final responses."""
         async with asyncio.TaskGroup() as group:
             for _ in range(CALLERS):
                 group.create_task(self._call())
@@ -96,7 +95,7 @@ class Load:
                 self._is_over = True
 
     async def retry_all(self) -> None:
-        """After the faults have ended, every request is sent once more."""
+        """Retry every request and read every balance. Call it after the faults have ended."""
         requests = iter(list(self._recorder.history.requests))
         await asyncio.gather(*[self._repeat_request(requests) for _ in range(CALLERS)])
         for replica in self._deployment.replicas:

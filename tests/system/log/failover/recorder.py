@@ -43,11 +43,11 @@ from tests.system.log.accounts_process import CLIENT_ID, Process
 
 BankOutcome = CommandOutcome[AccountResponse, int]
 SHOWN_MAX: Final = 10
-"""Of the sentences about what is wrong; the first is the cause."""
+"""The number of violations to print. Later ones usually follow from the first."""
 
 
 class Recorder:
-    """Callers with a memory: every call and every look goes through here."""
+    """An HTTP client that records every command and every read."""
 
     def __init__(self, http: httpx.AsyncClient, accounts: Sequence[UUID], *, window_s: float):
         self._http = http
@@ -59,7 +59,7 @@ class Recorder:
         """The numbers of the requests that succeeded."""
 
     def request(self, key: UUID, order: BankOrder) -> CallerRequest:
-        """Note a new intent."""
+        """Record a new request, without sending it."""
         request = CallerRequest(len(self.history.requests) + 1, EventId(key), order)
         self.history.requests.append(request)
         return request
@@ -72,7 +72,7 @@ class Recorder:
         timeout_s: float,
         is_after_faults: bool = False,
     ) -> RecordedCall:
-        """Ask one replica for a request, and note what came of it."""
+        """Send a request to a replica, and record the outcome."""
         path, body = _http_of(request.order)
         call = self.history.begin(request, replica.url, is_after_faults=is_after_faults)
         try:
@@ -117,7 +117,7 @@ class Recorder:
         return read
 
     async def read_log(self, url: str) -> None:
-        """Note what the log holds in the end: each account's history, and the feed."""
+        """Record the log's final contents: each account's history, and the feed."""
         async with await landed.log.connect(url) as log:
             batches: dict[AggregateKey, tuple[Batch, ...]] = {}
             for key in self.history.names:
@@ -157,7 +157,6 @@ class Recorder:
         return reported
 
     def summarize(self) -> str:
-        """What happened, in numbers."""
         calls = self.history.calls
         unknown = sum(
             call.outcome is None
@@ -173,7 +172,7 @@ class Recorder:
 
 
 def add_summary(request: pytest.FixtureRequest, text: str) -> None:
-    """Say it at the end of the run."""
+    """Add a line to pytest's final summary."""
     request.node.user_properties.append(("summary", text))
 
 

@@ -1,4 +1,4 @@
-"""What a log's rows say, read without the code that reads them: versions without a gap, who is there."""
+"""Reads a log's rows with SQL, as an oracle that is independent of the storage engine."""
 
 from __future__ import annotations
 
@@ -20,10 +20,10 @@ _ENTRIES = (
 
 
 def of_postgres(conninfo: str) -> Rows:
-    """The rows of a database.
+    """Return the events in a database.
 
     Raises:
-        AssertionError: versions have a gap or a double, or disagree with the feed's order.
+        AssertionError: versions have a gap or a duplicate, or disagree with the feed's order.
     """
     rows: Rows = defaultdict(list)
     newest: dict[bytes, int] = defaultdict(int)
@@ -36,5 +36,5 @@ def of_postgres(conninfo: str) -> Rows:
 
 
 def packed(reported: dict[AggregateKey, list[tuple[int, UUID | None]]]) -> Rows:
-    """What the log itself returned, in the same form."""
+    """Convert the events that the log's API returned to ``Rows``."""
     return {key.packed: events for key, events in reported.items()}

@@ -1,7 +1,7 @@
-"""PostgreSQL servers that may be killed, stood still, promoted and set up again.
+"""PostgreSQL servers that tests can kill, freeze, promote and rebuild.
 
-Each lives in a slot: a port and a folder that stay, whatever data lies there. So a connection string
-that names two slots goes on being right through any number of failovers.
+Each keeps its port and directory when its data is replaced. A connection string that names two
+servers therefore stays valid across failovers.
 """
 
 from __future__ import annotations
@@ -40,14 +40,14 @@ _WATCH: Final = """
 read -r _ || true
 kill -CONT "$server" 2>/dev/null; kill -QUIT "$server" 2>/dev/null; wait "$server"
 """
-"""The shell sees the end of our pipe when this process is gone, however it went."""
+"""Stops the server when standard input closes, which happens even if pytest is killed."""
 
 
 def free_port() -> int:
-    """A port for a server that comes and goes.
+    """Return a free port below the ephemeral range.
 
-    Below those that the system hands to clients: one of them could get it while the server is away,
-    and a client that dials a port of that range again and again may even be connected to itself.
+    While a server is down, a client could be assigned its ephemeral port, and even connect to
+    itself.
     """
     while True:
         port = _PORTS.randrange(15_000, 32_000)
@@ -80,7 +80,7 @@ class ServerDirectory:
 
 
 class Server:
-    """What runs in one slot."""
+    """One PostgreSQL server with a fixed port and data directory."""
 
     def __init__(self, directory: ServerDirectory, name: str) -> None:
         self.name = name
@@ -94,7 +94,6 @@ class Server:
         return f"host=127.0.0.1 port={self.port} user=postgres dbname=postgres connect_timeout=5"
 
     def initdb(self) -> None:
-        """Lay down an empty database."""
         self._directory.run(
             *("initdb", "-D", str(self._data), "-U", "postgres", "-A", "trust", "-E", "UTF8", "-N")
         )
@@ -112,13 +111,13 @@ class Server:
         """Start it, and wait until it responds.
 
         Args:
-            standby_names: ``synchronous_standby_names``, which counts while it is a primary.
+            standby_names: ``synchronous_standby_names``, which applies while it is a primary.
         """
         settings = {
             **_SETTINGS,
             "port": str(self.port),
         }
-        if standby_names:  # an option of the command cannot be changed later
+        if standby_names:  # ALTER SYSTEM cannot override a command-line option
             settings["synchronous_standby_names"] = standby_names
         flags = [part for name, value in settings.items() for part in ("-c", f"{name}={value}")]
         program = str(self._directory.binaries / "postgres")
@@ -151,20 +150,20 @@ class Server:
         )
 
     def wait_for_standby(self) -> None:
-        """Wait until a standby follows whom commits wait for."""
+        """Wait until a synchronous standby is connected."""
         synchronous = "SELECT count(*) FROM pg_stat_replication WHERE sync_state = 'sync'"
-        self._wait(lambda: self.query(synchronous) == 1, "no standby follows it")
+        self._wait(lambda: self.query(synchronous) == 1, "no standby has connected")
 
     def promote(self) -> None:
         """Make a standby the primary, and wait until it takes writes."""
         assert self.query("SELECT pg_promote(true, 30)") is True
 
     def kill(self) -> None:
-        """SIGKILL to the server and to every process of it; back when none of them is left."""
-        self._processes()[0].suspend()  # so that it has no children that are not listed
+        """Send SIGKILL to all of the server's processes, and wait until they have exited."""
+        self._processes()[0].suspend()  # so that it forks no child after the listing
         processes = self._processes()
         self._signal(signal.SIGKILL)
-        self._wait(lambda: not any(map(_is_alive, processes)), "it does not end")
+        self._wait(lambda: not any(map(_is_alive, processes)), "it has not exited")
         self.stop()
 
     def crash(self) -> None:
@@ -175,26 +174,26 @@ class Server:
         """Stop after sending all commits to the standbys, as ``pg_ctl stop -m fast`` does."""
         processes = self._processes()
         processes[0].send_signal(number)
-        self._wait(lambda: not any(map(_is_alive, processes)), "it does not end")
+        self._wait(lambda: not any(map(_is_alive, processes)), "it has not exited")
         self.stop()
 
     def freeze(self) -> None:
-        """SIGSTOP: it keeps its sockets open and does not respond."""
+        """Suspend the server. Its sockets stay open, but it does not respond."""
         self._signal(signal.SIGSTOP)
 
     def thaw(self) -> None:
-        """SIGCONT: it goes on as if nothing had happened meanwhile."""
+        """Resume a frozen server."""
         self._signal(signal.SIGCONT)
 
     def stop(self) -> None:
-        """See to it that nothing of it runs. Idempotent."""
+        """Stop the server if it is running."""
         watcher, self._watcher = self._watcher, None
         if watcher is not None:
             self._signal(signal.SIGCONT, watcher)
             postgres.end(watcher)
 
     def _processes(self, watcher: subprocess.Popen[bytes] | None = None) -> list[psutil.Process]:
-        """The server itself first, then its children."""
+        """Return the postmaster, followed by its children."""
         watcher = watcher or self._watcher
         assert watcher is not None, f"{self.name} does not run"
         return psutil.Process(watcher.pid).children(recursive=True)
@@ -222,7 +221,7 @@ def _is_alive(process: psutil.Process) -> bool:
 
 
 class Pair:
-    """A primary and its synchronous standby, and the URL that leads to whichever takes writes."""
+    """A primary and its synchronous standby. ``hosts`` names both, for a multi-host URL."""
 
     def __init__(self, directory: ServerDirectory, *, is_strict: bool) -> None:
         """With ``is_strict``, the promoted standby waits for a standby of its own before it acknowledges."""
@@ -235,7 +234,6 @@ class Pair:
         self.primary.wait_for_standby()
 
     def promote_standby(self) -> None:
-        """Promote the standby."""
         self.standby.promote()
         self.primary, self.standby = self.standby, self.primary
 
@@ -246,7 +244,7 @@ class Pair:
 
 @contextmanager
 def server_directory(folder: Path | None = None) -> Iterator[ServerDirectory]:
-    """A place for servers, in memory or below a folder, gone at the end with everything in it."""
+    """Yield a temporary directory for servers, in ``folder`` or else in memory."""
     home = Path(tempfile.mkdtemp(prefix="landed-pg-", dir=folder or postgres.in_memory()))
     try:
         yield ServerDirectory(home)

@@ -1,9 +1,8 @@
 """A primary that stalls during a failover, or that holds a commit which no standby has received.
 
-What fencing is for is shown as well: an old primary that wakes acknowledges nothing, since its standby
-is gone, but it still serves stale reads, and a replica that writes there and reads here finds
-that the log is shorter than it was. Only ending the old primary puts an end to that; nothing on our
-side of a connection can.
+These tests also show why an old primary must be fenced. Once it resumes, it acknowledges no write,
+because it has lost its standby. But it still serves stale reads, so the log can appear to shrink. A
+client cannot prevent that. Only stopping the old primary does.
 """
 
 from __future__ import annotations
@@ -40,7 +39,6 @@ from tests.system.log.failover.recorder import Recorder, add_summary
 from tests.system.log.failover.servers import Pair, server_directory
 
 SUCCESSES_PER_STEP = 12
-"""Successes to wait for between two events."""
 
 
 @contextmanager
@@ -63,9 +61,9 @@ async def audit(
 
 
 async def fail_over_frozen_primary(projection: str, test: pytest.FixtureRequest) -> None:
-    """The primary stands still, is succeeded, wakes, and is fenced at last."""
+    """Freeze the primary, promote the standby, resume the old primary, and finally kill it."""
     rng = random.Random(f"{projection}/asleep")
-    # Without strict mode, as it is usual: the new primary acknowledges alone until it has a standby.
+    # Without strict mode, which is the usual setup, the new primary commits without a standby.
     with pair_of(is_strict=False) as pair:
         deployment = Deployment(projection, pair.hosts)
         async with start_deployment(deployment, rng) as (recorder, load):
@@ -75,8 +73,8 @@ async def fail_over_frozen_primary(projection: str, test: pytest.FixtureRequest)
                 await load.until_acknowledged(SUCCESSES_PER_STEP)
                 await asyncio.to_thread(old.freeze)
                 await asyncio.to_thread(pair.promote_standby)
-                # Callers are led to a replica that knows the new primary alone: once the old one wakes, it
-                # takes writes again as far as a connection can tell, and never acknowledges them.
+                # Route callers to a replica that knows only the new primary. After the old one
+                # resumes, it appears writable but never acknowledges a write.
                 deployment.set_hosts(f"127.0.0.1:{pair.primary.port}")
                 deployment.replicas = [await deployment.replica()]
                 await load.until_acknowledged(SUCCESSES_PER_STEP)
@@ -84,7 +82,7 @@ async def fail_over_frozen_primary(projection: str, test: pytest.FixtureRequest)
                 await asyncio.to_thread(old.thaw)
                 await load.until_acknowledged(SUCCESSES_PER_STEP)
                 requested += await send_pinned(recorder, pinned, rng)
-                # It knows nothing of what happened since; a read from it shows that.
+                # The old primary lacks the writes since the failover.
                 count = "SELECT count(*) FROM landed.landed_log_entries"
                 assert old.query(count) < pair.primary.query(count)
                 await asyncio.to_thread(old.kill)
@@ -95,17 +93,17 @@ async def fail_over_frozen_primary(projection: str, test: pytest.FixtureRequest)
     outcomes = Counter(type(call.outcome).__name__ for call in requested)
     add_summary(
         test,
-        f"{projection}, a primary that slept: {recorder.summarize()}; its replicas said {dict(outcomes)}",
+        f"{projection}, frozen primary: {recorder.summarize()}; its replicas returned {dict(outcomes)}",
     )
 
 
 async def send_pinned(
     recorder: Recorder, pinned: list[Process], rng: random.Random
 ) -> list[RecordedCall]:
-    """Ask replicas that hold connections to the old primary for something new.
+    """Send new requests to the replicas that are connected to the old primary.
 
-    They may leave it for the new one and say that it landed, and then the audit finds it there; or
-    that it is unknown, not applied, or that a human is needed.
+    A replica may reconnect to the new primary and succeed, which the audit verifies. It may also
+    report an unknown outcome, an unapplied request, or a fault that requires an operator.
     """
     requests = [
         recorder.request(UUID(int=rng.getrandbits(127) | 1), Deposit(account, 1))
@@ -159,7 +157,7 @@ async def test_a_commit_that_no_standby_received_is_lost_in_a_failover_but_kept_
                 await log.write(write(key(), 2, at=1), timeout_s=0.5)
         pair.primary.kill()
         if is_restarted:
-            # Why a crashed primary is replaced and not restarted: no other server has this write.
+            # No other server has this write, which is why a crashed primary should be replaced.
             pair.primary.start(standby_names="*")
         else:
             pair.standby.start()

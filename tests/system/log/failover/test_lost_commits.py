@@ -1,4 +1,4 @@
-"""A running process forgets the events that its new server may lack."""
+"""After a failover, a running process discards cached events that the new server may lack."""
 
 from __future__ import annotations
 
@@ -47,7 +47,9 @@ def test_no_command_sees_an_event_that_the_server_has_lost(loss):
 
 
 @pytest.mark.parametrize(("is_strict", "restores"), [(True, 0), (False, 1)])
-async def test_a_failover_is_no_restore_if_both_servers_wait(is_strict, restores):
+async def test_a_failover_counts_as_a_restore_unless_both_servers_replicate_synchronously(
+    is_strict, restores
+):
     with pair_of(is_strict=is_strict) as pair:
         async with await connect(f"postgresql://postgres@{pair.hosts}/postgres") as log:
             await log.write(write(key(), 1))
@@ -58,7 +60,7 @@ async def test_a_failover_is_no_restore_if_both_servers_wait(is_strict, restores
             assert (await log.info()).restore_epoch == before.restore_epoch + restores
 
 
-async def test_a_failover_is_a_restore_once_commits_no_longer_wait():
+async def test_a_failover_counts_as_a_restore_after_synchronous_replication_is_turned_off():
     """An operator turns synchronous replication off on the primary alone."""
     with pair_of(is_strict=True) as pair:
         pair.primary.crash()
