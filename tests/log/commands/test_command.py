@@ -39,9 +39,7 @@ def test_creating_a_command_without_an_aggregate_or_with_a_nil_uuid_key_raises()
         )
 
 
-async def test_a_commands_events_are_written_in_one_batch_with_consecutive_client_sequences() -> (
-    None
-):
+async def test_a_commands_events_are_written_in_one_batch_with_consecutive_client_sequences():
     async with open_fleet(2) as fleet:
         a, b = fleet.replicas
         command = Command.on(
@@ -74,9 +72,7 @@ async def test_a_command_without_events_raises_and_sends_nothing() -> None:
         assert a.log.writes == []
 
 
-async def test_a_command_that_targets_one_aggregate_twice_is_rejected_without_accessing_the_log() -> (
-    None
-):
+async def test_a_command_that_targets_one_aggregate_twice_is_rejected_without_accessing_the_log():
     async with open_fleet(1) as fleet:
         (a,) = fleet.replicas
         command: Command[int, int] = Command(
@@ -110,9 +106,7 @@ async def test_an_error_in_a_business_rule_is_raised_before_anything_is_sent() -
         assert a.log.writes == []
 
 
-async def test_a_command_raises_before_writing_if_its_request_hash_differs_from_that_of_its_events() -> (
-    None
-):
+async def test_a_command_raises_before_writing_if_its_request_hash_differs_from_that_of_its_events():
     """Otherwise another process would reject the retry as a different request."""
     async with open_fleet(1) as fleet:
         (a,) = fleet.replicas

@@ -56,9 +56,7 @@ def _page(*batches: Batch, then: int | None = None) -> Page:
     return Page(batches, then)
 
 
-async def test_finding_an_event_by_client_sequence_filters_the_read_by_client_id_and_that_sequence() -> (
-    None
-):
+async def test_finding_an_event_by_client_sequence_filters_the_read_by_client_id_and_that_sequence():
     script = Script(_page())
     assert await script.owner() == Unwritten()
     filters = script.reads[0].filters
@@ -77,9 +75,7 @@ async def test_finding_an_event_by_client_sequence_attributes_a_different_event_
     assert await Script(_page(_batch(4, 7, event_id))).owner() == ForeignEvent()
 
 
-async def test_finding_an_event_by_client_sequence_skips_other_events_if_the_server_ignores_filters() -> (
-    None
-):
+async def test_finding_an_event_by_client_sequence_skips_other_events_if_the_server_ignores_filters():
     noise = [_batch(1, 7, OTHER_ID, by=OTHER_CLIENT), _batch(2, 6, OWN_ID), _batch(3, 8, OTHER_ID)]
     assert await Script(_page(*noise)).owner() == Unwritten()
 
@@ -95,9 +91,7 @@ async def test_finding_an_event_by_client_sequence_raises_if_pagination_does_not
         await Script(_page(then=10), _page(then=10)).owner()
 
 
-async def test_finding_an_event_by_client_sequence_restarts_at_the_first_remaining_version_after_a_trim() -> (
-    None
-):
+async def test_finding_an_event_by_client_sequence_restarts_at_the_first_remaining_version_after_a_trim():
     script = Script(TrimmedError(requested=1, first_version=5), _page(_batch(7, 7, OWN_ID)))
     assert isinstance(await script.owner(), OwnEvent)
     assert script.from_versions() == [1, 5]
@@ -111,16 +105,12 @@ async def test_finding_an_event_by_client_sequence_reports_no_event_after_a_seco
     assert script.from_versions() == [1, 6]
 
 
-async def test_looking_up_a_client_sequences_event_finds_none_if_a_trimmed_error_has_no_first_version() -> (
-    None
-):
+async def test_looking_up_a_client_sequences_event_finds_none_if_a_trimmed_error_has_no_first_version():
     script = Script(TrimmedError(requested=1, first_version=None))
     assert await script.owner() == Unwritten()
 
 
-async def test_searching_the_log_for_a_commands_event_starts_one_second_before_the_given_server_time() -> (
-    None
-):
+async def test_searching_the_log_for_a_commands_event_starts_one_second_before_the_given_server_time():
     script = Script(_page(_batch(3, 2, OTHER_ID), _batch(4, 3, OWN_ID)))
     found = await find_request(
         script.page,

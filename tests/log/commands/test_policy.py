@@ -8,9 +8,7 @@ from landed._internal.errors import ConfigurationError
 from landed.log import RetryPolicy
 
 
-def test_the_default_retry_policy_has_5_attempts_a_20_second_deadline_and_a_90_second_window() -> (
-    None
-):
+def test_the_default_retry_policy_has_5_attempts_a_20_second_deadline_and_a_90_second_window():
     policy = RetryPolicy()
     assert (policy.attempts_max, policy.deadline_s, policy.attempt_timeout_s) == (5, 20.0, 5.0)
     assert (policy.backoff_first_s, policy.backoff_max_s) == (0.05, 1.0)

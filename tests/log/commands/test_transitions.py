@@ -39,9 +39,7 @@ def test_the_generated_docs_page_of_command_state_transitions_is_up_to_date() ->
     )
 
 
-def test_a_retry_uses_a_new_client_sequence_after_a_conflict_and_the_same_after_an_unknown_outcome() -> (
-    None
-):
+def test_a_retry_uses_a_new_client_sequence_after_a_conflict_and_the_same_after_an_unknown_outcome():
     """These two transitions prevent lost and duplicate writes."""
     assert TRANSITIONS[LoopStep.SEND, StepResult.CONFLICT].sequence is NextSequence.DERIVE
     for step_result in (
@@ -54,9 +52,7 @@ def test_a_retry_uses_a_new_client_sequence_after_a_conflict_and_the_same_after_
         assert TRANSITIONS[LoopStep.SEND, step_result].back_to is LoopStep.CATCH_UP
 
 
-def test_a_command_checks_the_log_after_a_duplicate_sequence_error_instead_of_assuming_success() -> (
-    None
-):
+def test_a_command_checks_the_log_after_a_duplicate_sequence_error_instead_of_assuming_success():
     assert TRANSITIONS[LoopStep.SEND, StepResult.TAKEN].then is LoopStep.VERIFY
     assert TRANSITIONS[LoopStep.VERIFY, StepResult.UNWRITTEN].then is End.UNRESOLVED
 
@@ -142,9 +138,7 @@ def test_a_write_of_unknown_outcome_is_classified_by_aggregate_version_and_clien
     assert classify_attempt(attempt, [_view(version=version, client_seq=client_seq)])[0] is status
 
 
-def test_one_changed_aggregate_decides_if_an_unanswered_multi_aggregate_write_failed_or_needs_a_check() -> (
-    None
-):
+def test_one_changed_aggregate_decides_if_an_unanswered_multi_aggregate_write_failed_or_needs_a_check():
     attempt = WriteAttempt(client_seqs=(5, 1), guards=(3, 0))
     untouched = _view(version=3, client_seq=4)
     taken = _view(version=1, client_seq=0)

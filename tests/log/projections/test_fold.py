@@ -64,9 +64,7 @@ def test_a_stored_command_results_lifetime_is_measured_by_the_logs_event_timesta
     assert lifetimes == {_id(2): 60_000, _id(3): 99_999, _id(4): 100_000}
 
 
-def test_a_stored_command_results_expiry_uses_the_newest_log_timestamp_the_projection_has_seen() -> (
-    None
-):
+def test_a_stored_command_results_expiry_uses_the_newest_log_timestamp_the_projection_has_seen():
     view = FRESH._replace(newest_ms=70_000)
     (entry,) = _fold([_batch(1, ms=10_000)], view).step.entries
     assert entry.life_ms == 40_000
@@ -128,9 +126,7 @@ def _snapshot(version: int, balance: int) -> Batch:
     return Batch(version, OTHER_CLIENT, None, 0, (event,))
 
 
-def test_a_projection_resumes_after_a_trim_only_if_the_first_remaining_event_is_a_snapshot() -> (
-    None
-):
+def test_a_projection_resumes_after_a_trim_only_if_the_first_remaining_event_is_a_snapshot():
     view = FRESH._replace(version=2, state=99, client_seq=2)
     start = from_snapshot(view, [_snapshot(7, 50)], domain=SnapshotAccounts())
     assert start == view._replace(version=6, state=0)

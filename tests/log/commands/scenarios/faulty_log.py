@@ -96,8 +96,6 @@ class FaultyLog:
         self.details_script: deque[LandedError] = deque()
         self.is_down = False
         """No connection can be opened."""
-        self.is_stuck = False
-        """Writes are not delivered, and get no response."""
         self._pauses: dict[str, deque[Pause]] = {}
         self._late: list[asyncio.Task[None]] = []
 
@@ -120,8 +118,7 @@ class FaultyLog:
     def pause(self, point: str) -> Pause:
         """Pause the next request that reaches ``point``.
 
-        The points are ``before_read``, ``after_read``, ``before_send``, ``after_send`` and
-        ``before_info``.
+        The points are ``before_read``, ``after_read``, ``before_send`` and ``after_send``.
         """
         pause = Pause()
         self._pauses.setdefault(point, deque()).append(pause)
@@ -135,9 +132,6 @@ class FaultyLog:
         await self._pause_at("before_send")
         self._fail_if_down()
         self.writes.append(write)
-        if self.is_stuck:
-            await asyncio.sleep(timeout_s or 5.0)
-            raise OutcomeUnknownError("timeout")
         fault = self.write_script.popleft() if self.write_script else Pass()
         match fault:
             case LoseRequest():
@@ -193,7 +187,6 @@ class FaultyLog:
         return await self._log.feed(read, timeout_s=timeout_s)
 
     async def info(self, *, timeout_s: float | None = None) -> LogInfo:
-        await self._pause_at("before_info")
         self._fail_if_down()
         return await self._log.info(timeout_s=timeout_s)
 

@@ -45,9 +45,7 @@ async def test_a_cancelled_command_releases_its_aggregate_lock_to_the_next_comma
 
 
 @in_memory
-async def test_a_command_waiting_for_an_aggregate_lock_returns_unavailable_at_its_deadline() -> (
-    None
-):
+async def test_a_command_waiting_for_an_aggregate_lock_returns_unavailable_at_its_deadline():
     async with open_fleet(1, policy=SHORT_DEADLINE) as fleet:
         (a,) = fleet.replicas
         lock = await a.loop._locks.acquire([account_key(X)], timeout_s=1.0)
@@ -63,9 +61,7 @@ async def test_a_command_waiting_for_an_aggregate_lock_returns_unavailable_at_it
         expect_done(await a.deposit(X, 1, key("K1")))
 
 
-async def test_an_aggregate_lock_is_released_if_its_waiter_is_cancelled_just_as_it_is_granted() -> (
-    None
-):
+async def test_an_aggregate_lock_is_released_if_its_waiter_is_cancelled_just_as_it_is_granted():
     locks, key_of_x = AggregateLocks(), account_key(X)
     held = await locks.acquire([key_of_x], timeout_s=1.0)
     waiting = asyncio.create_task(locks.acquire([key_of_x], timeout_s=1.0))

@@ -14,9 +14,7 @@ from tests.support.commit_gate import SqliteGate
 MANY_ATTEMPTS = RetryPolicy(attempts_max=9)
 
 
-async def test_a_command_whose_write_response_is_lost_finds_its_event_in_the_log_and_does_not_resend() -> (
-    None
-):
+async def test_a_command_whose_write_response_is_lost_finds_its_event_in_the_log_and_does_not_resend():
     async with open_fleet(2) as fleet:
         a, b = fleet.replicas
         a.log.on_write(LoseResponse())
@@ -38,9 +36,7 @@ async def test_a_write_that_never_reached_the_log_is_resent_with_the_same_client
         assert await fleet.count(key("K1")) == 1
 
 
-async def test_a_lost_write_is_resent_with_its_client_sequence_even_if_a_higher_one_becomes_known() -> (
-    None
-):
+async def test_a_lost_write_is_resent_with_its_client_sequence_even_if_a_higher_one_becomes_known():
     async with open_fleet(1) as fleet:
         (a,) = fleet.replicas
         a.log.on_write(LoseRequest())
@@ -51,9 +47,7 @@ async def test_a_lost_write_is_resent_with_its_client_sequence_even_if_a_higher_
         assert a.sent_seqs() == [2, 2]
 
 
-async def test_a_command_whose_three_write_attempts_are_all_lost_returns_an_unknown_outcome() -> (
-    None
-):
+async def test_a_command_whose_three_write_attempts_are_all_lost_returns_an_unknown_outcome():
     async with open_fleet(1, policy=RetryPolicy(attempts_max=3)) as fleet:
         (a,) = fleet.replicas
         a.log.on_write(LoseRequest(), LoseRequest(), LoseRequest())
@@ -66,9 +60,7 @@ async def test_a_command_whose_three_write_attempts_are_all_lost_returns_an_unkn
         assert await fleet.count(key("K1")) == 1
 
 
-async def test_a_command_whose_last_attempt_loses_its_response_finds_its_event_in_the_log_and_succeeds() -> (
-    None
-):
+async def test_a_command_whose_last_attempt_loses_its_response_finds_its_event_in_the_log_and_succeeds():
     async with open_fleet(1, policy=RetryPolicy(attempts_max=1)) as fleet:
         (a,) = fleet.replicas
         a.log.on_write(LoseResponse())
@@ -77,9 +69,7 @@ async def test_a_command_whose_last_attempt_loses_its_response_finds_its_event_i
 
 
 @pytest.mark.parametrize("engine", ["memory"], indirect=True)
-async def test_a_command_succeeds_with_one_event_if_its_timed_out_write_commits_after_a_delay() -> (
-    None
-):
+async def test_a_command_succeeds_with_one_event_if_its_timed_out_write_commits_after_a_delay():
     async with open_fleet(1, policy=MANY_ATTEMPTS) as fleet:
         (a,) = fleet.replicas
         await a.loop.read_state(a.key_of(X))
@@ -113,9 +103,7 @@ async def test_a_command_waits_for_the_retry_after_delay_of_a_busy_log() -> None
         assert fleet.clock.monotonic_ms() - started >= 2000
 
 
-async def test_a_commands_outcome_stays_unknown_if_the_log_becomes_unreachable_after_a_lost_write() -> (
-    None
-):
+async def test_a_commands_outcome_stays_unknown_if_the_log_becomes_unreachable_after_a_lost_write():
     async with open_fleet(2) as fleet:
         a, b = fleet.replicas
         expect_done(await b.deposit(X, 1, key("so that both know the account")))

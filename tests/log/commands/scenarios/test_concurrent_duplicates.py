@@ -12,9 +12,7 @@ from landed.log.commands.models import KeyReused, ResponseSource
 from tests.log.commands.scenarios.fleet import X, expect_done, key, open_fleet
 
 
-async def test_concurrent_requests_with_one_idempotency_key_on_two_replicas_create_one_event() -> (
-    None
-):
+async def test_concurrent_requests_with_one_idempotency_key_on_two_replicas_create_one_event():
     async with open_fleet(2) as fleet:
         a, b = fleet.replicas
         both = await asyncio.gather(a.deposit(X, 50, key("K1")), b.deposit(X, 50, key("K1")))
@@ -32,9 +30,7 @@ async def test_a_key_reused_for_another_request_is_rejected_on_every_replica() -
             assert isinstance(await replica.deposit(X, 50, key("K1")), Done)
 
 
-async def test_a_command_returns_the_original_response_if_its_duplicate_commits_between_read_and_write() -> (
-    None
-):
+async def test_a_command_returns_the_original_response_if_its_duplicate_commits_between_read_and_write():
     async with open_fleet(2) as fleet:
         a, b = fleet.replicas
         pause = a.log.pause("after_read")

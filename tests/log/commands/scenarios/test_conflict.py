@@ -23,9 +23,7 @@ from tests.support.commit_gate import SqliteGate
 MANY_ATTEMPTS = RetryPolicy(attempts_max=9)
 
 
-async def test_a_version_conflict_with_another_service_is_retried_with_the_same_client_sequence() -> (
-    None
-):
+async def test_a_version_conflict_with_another_service_is_retried_with_the_same_client_sequence():
     async with open_fleet(1) as fleet:
         (a,) = fleet.replicas
         pause = a.log.pause("before_send")
@@ -38,9 +36,7 @@ async def test_a_version_conflict_with_another_service_is_retried_with_the_same_
         assert a.sent_seqs() == [2, 2]
 
 
-async def test_a_version_conflict_with_another_replica_is_retried_with_a_new_client_sequence() -> (
-    None
-):
+async def test_a_version_conflict_with_another_replica_is_retried_with_a_new_client_sequence():
     async with open_fleet(2) as fleet:
         a, b = fleet.replicas
         pause = a.log.pause("before_send")
@@ -89,9 +85,7 @@ async def test_a_delayed_write_of_a_withdrawal_that_was_since_rejected_does_not_
         assert await fleet.count(key("K1")) == 0
 
 
-async def test_a_command_returns_unknown_instead_of_a_rejection_while_its_earlier_write_may_commit() -> (
-    None
-):
+async def test_a_command_returns_unknown_instead_of_a_rejection_while_its_earlier_write_may_commit():
     async with open_fleet(1) as fleet:
         (a,) = fleet.replicas
         a.log.on_write(DelayApply(60.0))
@@ -115,9 +109,7 @@ async def test_a_command_returns_unknown_instead_of_a_rejection_while_its_earlie
         assert again.source is ResponseSource.ORIGINAL
 
 
-async def test_a_command_fails_if_its_aggregate_is_recreated_at_a_lower_version_before_its_write() -> (
-    None
-):
+async def test_a_command_fails_if_its_aggregate_is_recreated_at_a_lower_version_before_its_write():
     async with open_fleet(1) as fleet:
         (a,) = fleet.replicas
         for name in ("K1", "K2"):
@@ -134,9 +126,7 @@ async def test_a_command_fails_if_its_aggregate_is_recreated_at_a_lower_version_
         assert len(a.log.writes) == 3
 
 
-async def test_a_version_conflict_is_reported_as_retryable_once_a_read_shows_the_competing_write() -> (
-    None
-):
+async def test_a_version_conflict_is_reported_as_retryable_once_a_read_shows_the_competing_write():
     async with open_fleet(1, policy=RetryPolicy(attempts_max=1)) as fleet:
         (a,) = fleet.replicas
         pause = a.log.pause("before_send")

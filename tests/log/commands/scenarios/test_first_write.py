@@ -48,9 +48,7 @@ async def test_a_rejected_withdrawal_is_evaluated_again_on_retry() -> None:
         assert done.result.balance_cents == 10
 
 
-async def test_retrying_a_withdrawal_that_emptied_the_account_returns_the_original_response() -> (
-    None
-):
+async def test_retrying_a_withdrawal_that_emptied_the_account_returns_the_original_response():
     async with open_fleet(2) as fleet:
         a, b = fleet.replicas
         first = await a.withdraw(X, 100, key("K1"))
@@ -73,9 +71,7 @@ async def test_a_command_on_a_cached_aggregate_costs_one_write_and_no_read() -> 
         assert a.log.details_requested == 0
 
 
-async def test_a_replica_with_a_stale_cached_balance_accepts_a_withdrawal_that_the_latest_balance_covers() -> (
-    None
-):
+async def test_a_replica_with_a_stale_cached_balance_accepts_a_withdrawal_that_the_latest_balance_covers():
     async with open_fleet(2) as fleet:
         a, b = fleet.replicas
         await a.withdraw(X, 100, key("all there is"))

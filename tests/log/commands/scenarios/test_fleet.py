@@ -46,9 +46,7 @@ async def test_five_replicas_and_500_requests_with_duplicates_keep_balances_corr
         assert sum(isinstance(call.outcome, Done) for call in fleet.calls) > 250
 
 
-async def test_a_command_executes_although_another_service_wrote_a_different_event_with_the_same_id() -> (
-    None
-):
+async def test_a_command_executes_although_another_service_wrote_a_different_event_with_the_same_id():
     async with open_fleet(2) as fleet:
         a, b = fleet.replicas
         await fleet.deposit_as_other_client(X, 7, event_id=key("K1"))
@@ -59,9 +57,7 @@ async def test_a_command_executes_although_another_service_wrote_a_different_eve
         assert await fleet.count(key("K1")) == 1
 
 
-async def test_a_request_already_written_under_an_unknown_client_id_returns_unknown_and_writes_nothing() -> (
-    None
-):
+async def test_a_request_already_written_under_an_unknown_client_id_returns_unknown_and_writes_nothing():
     async with open_fleet(2) as fleet:
         a, b = fleet.replicas
         await fleet.deposit_as_other_client(X, 50, event_id=key("K1"))
@@ -73,9 +69,7 @@ async def test_a_request_already_written_under_an_unknown_client_id_returns_unkn
         assert await fleet.count(key("K1")) == 0
 
 
-async def test_a_services_previous_client_id_counts_for_deduplication_but_not_for_client_sequences() -> (
-    None
-):
+async def test_a_services_previous_client_id_counts_for_deduplication_but_not_for_client_sequences():
     new = ServiceIdentity.from_config(
         "0d9e9cd1-0000-4000-8000-000000000002", other_client_ids=[SERVICE]
     )

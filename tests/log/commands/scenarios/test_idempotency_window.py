@@ -45,9 +45,7 @@ async def test_a_wall_clock_jump_on_a_replica_does_not_shorten_the_idempotency_w
         assert expect_done(await a.deposit(X, 50, key("K1"))).source is ResponseSource.FRESH
 
 
-async def test_a_stored_response_lasts_the_whole_idempotency_window_on_a_long_idle_account() -> (
-    None
-):
+async def test_a_stored_response_lasts_the_whole_idempotency_window_on_a_long_idle_account():
     async with open_fleet(1) as fleet:
         (a,) = fleet.replicas
         await a.loop.read_state(a.key_of(X))
@@ -58,9 +56,7 @@ async def test_a_stored_response_lasts_the_whole_idempotency_window_on_a_long_id
         assert await fleet.count(key("K1")) == 1
 
 
-async def test_a_response_rebuilt_on_another_replica_expires_relative_to_its_events_commit_time() -> (
-    None
-):
+async def test_a_response_rebuilt_on_another_replica_expires_relative_to_its_events_commit_time():
     async with open_fleet(2) as fleet:
         a, b = fleet.replicas
         b.reset_projection()

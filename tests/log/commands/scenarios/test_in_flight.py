@@ -11,9 +11,7 @@ IN_FLIGHT = SequenceInFlightError(highest_seq=2, attempted_seq=2)
 TAKEN = SequenceTakenError(highest_seq=2, attempted_seq=2)
 
 
-async def test_a_command_returns_the_original_response_once_its_in_flight_duplicate_commits() -> (
-    None
-):
+async def test_a_command_returns_the_original_response_once_its_in_flight_duplicate_commits():
     async with open_fleet(2) as fleet:
         a, b = fleet.replicas
         a.log.on_write(Respond(IN_FLIGHT), Respond(IN_FLIGHT), Respond(TAKEN))
@@ -30,9 +28,7 @@ async def test_a_command_returns_the_original_response_once_its_in_flight_duplic
         assert await fleet.count(key("K1")) == 1
 
 
-async def test_a_command_resends_its_client_sequence_if_the_uncommitted_write_holding_it_rolls_back() -> (
-    None
-):
+async def test_a_command_resends_its_client_sequence_if_the_uncommitted_write_holding_it_rolls_back():
     async with open_fleet(1) as fleet:
         (a,) = fleet.replicas
         a.log.on_write(Respond(IN_FLIGHT))

@@ -11,9 +11,7 @@ from tests.log.commands.scenarios.fleet import X, expect_done, key, open_fleet
 BROKEN = StorageError("the projection is broken")
 
 
-async def test_a_command_succeeds_and_its_retry_is_replayed_even_if_the_projection_update_fails() -> (
-    None
-):
+async def test_a_command_succeeds_and_its_retry_is_replayed_even_if_the_projection_update_fails():
     async with open_fleet(2) as fleet:
         a, b = fleet.replicas
         await a.loop.read_state(a.key_of(X))
@@ -67,9 +65,7 @@ async def test_a_command_sends_no_write_if_the_projection_cannot_be_stored() -> 
 
 
 @pytest.mark.parametrize("backend", ["memory"], indirect=True)
-async def test_an_account_evicted_during_projection_catch_up_is_rebuilt_from_its_first_event() -> (
-    None
-):
+async def test_an_account_evicted_during_projection_catch_up_is_rebuilt_from_its_first_event():
     async with open_fleet(1, aggregates_max=1) as fleet:
         (a,) = fleet.replicas
         first = expect_done(await a.deposit(X, 50, key("K1")))

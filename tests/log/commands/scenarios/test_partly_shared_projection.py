@@ -78,9 +78,7 @@ async def _retry_with_half_shared_projections() -> None:
         assert await fleet.count(key("K1")) == 2
 
 
-async def test_a_retry_is_written_twice_if_replicas_share_a_projection_position_but_not_stored_responses() -> (
-    None
-):
+async def test_a_retry_is_written_twice_if_replicas_share_a_projection_position_but_not_stored_responses():
     with pytest.raises(AssertionError, match="is written twice"):
         await _retry_with_half_shared_projections()
 

@@ -29,9 +29,7 @@ async def test_a_retry_after_its_stored_response_expired_gets_a_response_rebuilt
         assert (kept.source, kept.results) == (ResponseSource.REBUILT, again.results)
 
 
-async def test_a_late_retry_finds_its_event_at_the_oldest_edge_of_the_period_searched_in_the_log() -> (
-    None
-):
+async def test_a_late_retry_finds_its_event_at_the_oldest_edge_of_the_period_searched_in_the_log():
     async with open_fleet(1, policy=SCAN_ONE_HOUR) as fleet:
         (a,) = fleet.replicas
         await a.loop.read_state(a.key_of(X))
@@ -48,9 +46,7 @@ async def test_a_late_retry_finds_its_event_at_the_oldest_edge_of_the_period_sea
         assert a.log.writes == []
 
 
-async def test_a_late_retry_with_a_different_amount_is_reported_as_key_reuse_after_a_search_of_the_log() -> (
-    None
-):
+async def test_a_late_retry_with_a_different_amount_is_reported_as_key_reuse_after_a_search_of_the_log():
     async with open_fleet(1, policy=SCAN_ONE_HOUR) as fleet:
         (a,) = fleet.replicas
         await a.deposit(X, 50, key("K1"))
@@ -58,9 +54,7 @@ async def test_a_late_retry_with_a_different_amount_is_reported_as_key_reuse_aft
         assert isinstance(await a.deposit(X, 51, key("K1")), KeyReused)
 
 
-async def test_a_command_searches_the_log_for_its_key_once_on_an_existing_account_and_not_on_a_new_one() -> (
-    None
-):
+async def test_a_command_searches_the_log_for_its_key_once_on_an_existing_account_and_not_on_a_new_one():
     async with open_fleet(1, policy=SCAN_ONE_HOUR) as fleet:
         (a,) = fleet.replicas
         await a.deposit(X, 50, key("K1"))

@@ -15,9 +15,7 @@ from tests.log.commands.scenarios.fleet import Fleet, Replica, X, expect_done, k
 TAKEN = SequenceTakenError(highest_seq=2, attempted_seq=2)
 
 
-async def test_a_write_whose_conflict_response_is_lost_is_retried_with_a_new_client_sequence() -> (
-    None
-):
+async def test_a_write_whose_conflict_response_is_lost_is_retried_with_a_new_client_sequence():
     async with open_fleet(2) as fleet:
         a, b = fleet.replicas
         a.log.on_write(LoseResponse())
@@ -46,9 +44,7 @@ async def _commit_duplicate_after_read(
     fleet.last_outcome = await request
 
 
-async def test_a_command_succeeds_if_its_client_sequence_was_taken_by_a_duplicate_of_the_same_request() -> (
-    None
-):
+async def test_a_command_succeeds_if_its_client_sequence_was_taken_by_a_duplicate_of_the_same_request():
     async with open_fleet(2) as fleet:
         a, b = fleet.replicas
         await _commit_duplicate_after_read(fleet, a, b)
@@ -59,9 +55,7 @@ async def test_a_command_succeeds_if_its_client_sequence_was_taken_by_a_duplicat
         assert len(a.log.writes) == 1
 
 
-async def test_a_command_ignores_another_services_event_when_checking_who_used_its_client_sequence() -> (
-    None
-):
+async def test_a_command_ignores_another_services_event_when_checking_who_used_its_client_sequence():
     async with open_fleet(2) as fleet:
         a, b = fleet.replicas
         await fleet.deposit_as_other_client(X, 3, client_seq=2)
@@ -70,9 +64,7 @@ async def test_a_command_ignores_another_services_event_when_checking_who_used_i
         assert a.owner_queries() == ["held by this request"]
 
 
-async def test_a_command_returns_unknown_if_its_used_client_sequence_is_only_on_another_services_event() -> (
-    None
-):
+async def test_a_command_returns_unknown_if_its_used_client_sequence_is_only_on_another_services_event():
     async with open_fleet(1) as fleet:
         (a,) = fleet.replicas
         await fleet.deposit_as_other_client(X, 3, client_seq=2)
@@ -85,9 +77,7 @@ async def test_a_command_returns_unknown_if_its_used_client_sequence_is_only_on_
         assert (owner_read.min_client_seq, owner_read.max_client_seq) == (2, 2)
 
 
-async def test_a_command_reports_key_reuse_if_its_key_and_client_sequence_were_used_for_another_amount() -> (
-    None
-):
+async def test_a_command_reports_key_reuse_if_its_key_and_client_sequence_were_used_for_another_amount():
     async with open_fleet(2) as fleet:
         a, b = fleet.replicas
         a.log.on_write(Respond(TAKEN))
@@ -99,9 +89,7 @@ async def test_a_command_reports_key_reuse_if_its_key_and_client_sequence_were_u
         assert isinstance(await request, KeyReused)
 
 
-async def test_a_command_returns_unknown_if_the_event_that_used_its_client_sequence_is_not_yet_readable() -> (
-    None
-):
+async def test_a_command_returns_unknown_if_the_event_that_used_its_client_sequence_is_not_yet_readable():
     async with open_fleet(2) as fleet:
         a, b = fleet.replicas
         a.log.on_read(Pass(), Respond(AggregateMissingError(code=1001)))
@@ -115,9 +103,7 @@ async def test_a_command_returns_unknown_if_the_event_that_used_its_client_seque
         assert await fleet.count(key("K1")) == 1
 
 
-async def test_a_command_returns_unknown_if_reading_who_used_its_client_sequence_keeps_failing() -> (
-    None
-):
+async def test_a_command_returns_unknown_if_reading_who_used_its_client_sequence_keeps_failing():
     async with open_fleet(2) as fleet:
         a, b = fleet.replicas
         a.log.on_read(Pass(), *[Respond(ReadTimeoutError())] * 5)
@@ -125,9 +111,7 @@ async def test_a_command_returns_unknown_if_reading_who_used_its_client_sequence
         assert isinstance(fleet.last_outcome, Unresolved), fleet.last_outcome
 
 
-async def test_a_command_whose_duplicate_committed_is_reported_as_applied_even_if_later_reads_fail() -> (
-    None
-):
+async def test_a_command_whose_duplicate_committed_is_reported_as_applied_even_if_later_reads_fail():
     async with open_fleet(2) as fleet:
         a, b = fleet.replicas
         a.reset_projection()
@@ -138,9 +122,7 @@ async def test_a_command_whose_duplicate_committed_is_reported_as_applied_even_i
         assert fleet.last_outcome.is_retryable
 
 
-async def test_a_command_returns_unknown_if_its_client_sequence_is_used_and_its_aggregate_was_deleted() -> (
-    None
-):
+async def test_a_command_returns_unknown_if_its_client_sequence_is_used_and_its_aggregate_was_deleted():
     async with open_fleet(1) as fleet:
         (a,) = fleet.replicas
         a.log.on_write(Respond(TAKEN))

@@ -78,9 +78,7 @@ async def test_a_command_may_not_skip_its_first_target() -> None:
             await fleet.replicas[0].loop.execute(swapped)
 
 
-async def test_a_write_that_commits_between_the_reads_of_two_targets_is_not_reported_as_rejected() -> (
-    None
-):
+async def test_a_write_that_commits_between_the_reads_of_two_targets_is_not_reported_as_rejected():
     async with open_fleet(2) as fleet:
         a, b = fleet.replicas
         await fleet.fund(Y, 50)
@@ -96,9 +94,7 @@ async def test_a_write_that_commits_between_the_reads_of_two_targets_is_not_repo
         assert expect_done(await request).result.balance_cents == 70
 
 
-async def test_a_change_to_a_skipped_target_alone_does_not_prove_that_a_duplicate_write_failed() -> (
-    None
-):
+async def test_a_change_to_a_skipped_target_alone_does_not_prove_that_a_duplicate_write_failed():
     async with open_fleet(2) as fleet:
         a, b = fleet.replicas
         await fleet.fund(Y, 50)
@@ -118,9 +114,7 @@ async def test_a_change_to_a_skipped_target_alone_does_not_prove_that_a_duplicat
         assert (await request).applied is Applied.UNKNOWN
 
 
-async def test_another_requests_sequence_on_a_skipped_target_does_not_end_an_unknown_write() -> (
-    None
-):
+async def test_another_requests_sequence_on_a_skipped_target_does_not_end_an_unknown_write():
     async with open_fleet(2) as fleet:
         a, b = fleet.replicas
         await fleet.fund(Y, 50)
@@ -141,9 +135,7 @@ async def test_another_requests_sequence_on_a_skipped_target_does_not_end_an_unk
         assert await fleet.count(K1) == 1
 
 
-async def test_another_requests_sequence_on_a_skipped_target_does_not_explain_a_taken_sequence() -> (
-    None
-):
+async def test_another_requests_sequence_on_a_skipped_target_does_not_explain_a_taken_sequence():
     async with open_fleet(2) as fleet:
         a, b = fleet.replicas
         await fleet.fund(Y, 50)

@@ -35,9 +35,7 @@ async def test_a_transfer_commits_once_and_both_replicas_replay_both_account_bal
         assert [await fleet.count(key("K1"), account) for account in (X, Y)] == [1, 1]
 
 
-async def test_a_retried_transfer_gets_a_rebuilt_response_if_one_accounts_stored_response_expired() -> (
-    None
-):
+async def test_a_retried_transfer_gets_a_rebuilt_response_if_one_accounts_stored_response_expired():
     async with open_fleet(2) as fleet:
         a, b = fleet.replicas
         await fleet.fund(Y, 500)
@@ -55,9 +53,7 @@ async def test_a_retried_transfer_gets_a_rebuilt_response_if_one_accounts_stored
         assert b.log.writes == []
 
 
-async def test_a_transfer_returns_the_original_response_if_its_duplicate_is_found_on_only_one_account() -> (
-    None
-):
+async def test_a_transfer_returns_the_original_response_if_its_duplicate_is_found_on_only_one_account():
     async with open_fleet(2) as fleet:
         a, b = fleet.replicas
         a.log.on_write(Respond(TAKEN))
@@ -76,9 +72,7 @@ async def test_a_transfer_returns_the_original_response_if_its_duplicate_is_foun
         assert len(a.log.writes) == 1
 
 
-async def test_a_transfer_is_retried_if_another_request_took_its_client_sequence_on_one_account() -> (
-    None
-):
+async def test_a_transfer_is_retried_if_another_request_took_its_client_sequence_on_one_account():
     async with open_fleet(2) as fleet:
         a, b = fleet.replicas
         a.log.on_write(Respond(TAKEN))
@@ -92,9 +86,7 @@ async def test_a_transfer_is_retried_if_another_request_took_its_client_sequence
         assert [part.events[0].client_seq for part in a.log.writes[-1].parts[:2]] == [3, 1]
 
 
-async def test_a_transfer_returns_unknown_if_its_client_sequence_is_used_but_no_event_with_it_is_found() -> (
-    None
-):
+async def test_a_transfer_returns_unknown_if_its_client_sequence_is_used_but_no_event_with_it_is_found():
     async with open_fleet(1) as fleet:
         (a,) = fleet.replicas
         a.log.on_write(Respond(TAKEN))
@@ -104,9 +96,7 @@ async def test_a_transfer_returns_unknown_if_its_client_sequence_is_used_but_no_
         assert len(a.log.writes) == 1
 
 
-async def test_a_transfer_between_accounts_in_different_log_partitions_is_rejected_without_a_retry() -> (
-    None
-):
+async def test_a_transfer_between_accounts_in_different_log_partitions_is_rejected_without_a_retry():
     async with open_fleet(1, limits=Limits(num_shards=64)) as fleet:
         (a,) = fleet.replicas
         outcome = await a.transfer(X, Y, 30, key("K1"))
@@ -116,9 +106,7 @@ async def test_a_transfer_between_accounts_in_different_log_partitions_is_reject
         assert len(a.log.writes) == 1
 
 
-async def test_a_transfer_is_validated_again_and_rejected_after_a_concurrent_withdrawal_from_its_source() -> (
-    None
-):
+async def test_a_transfer_is_validated_again_and_rejected_after_a_concurrent_withdrawal_from_its_source():
     async with open_fleet(2) as fleet:
         a, b = fleet.replicas
         pause = a.log.pause("before_send")
@@ -131,9 +119,7 @@ async def test_a_transfer_is_validated_again_and_rejected_after_a_concurrent_wit
         assert outcome.states == (50, 0)
 
 
-async def test_retrying_a_committed_transfer_reports_it_as_applied_after_one_account_is_deleted() -> (
-    None
-):
+async def test_retrying_a_committed_transfer_reports_it_as_applied_after_one_account_is_deleted():
     async with open_fleet(2) as fleet:
         a, _ = fleet.replicas
         await a.transfer(X, Y, 30, key("K1"))
@@ -146,9 +132,7 @@ async def test_retrying_a_committed_transfer_reports_it_as_applied_after_one_acc
         assert outcome.applied is Applied.APPLIED, "account Y still has the event"
 
 
-async def test_a_committed_transfer_with_one_unreadable_account_is_reported_as_applied_without_balances() -> (
-    None
-):
+async def test_a_committed_transfer_with_one_unreadable_account_is_reported_as_applied_without_balances():
     async with open_fleet(1) as fleet:
         (a,) = fleet.replicas
         await fleet.fund(Y, 500)

@@ -23,9 +23,7 @@ async def _six_versions(fleet: Fleet, *replicas: Replica) -> None:
         await replica.loop.read_state(replica.key_of(X))
 
 
-async def test_a_command_finds_the_duplicate_that_used_its_client_sequence_on_a_trimmed_account() -> (
-    None
-):
+async def test_a_command_finds_the_duplicate_that_used_its_client_sequence_on_a_trimmed_account():
     async with open_fleet(2) as fleet:
         a, b = fleet.replicas
         await _six_versions(fleet, a, b)
@@ -44,9 +42,7 @@ async def test_a_command_finds_the_duplicate_that_used_its_client_sequence_on_a_
         assert a.owner_queries() == ["held by this request"]
 
 
-async def test_a_command_returns_unknown_if_a_trimmed_event_used_its_client_sequence_and_a_retry_commits() -> (
-    None
-):
+async def test_a_command_returns_unknown_if_a_trimmed_event_used_its_client_sequence_and_a_retry_commits():
     async with open_fleet(1, domain=SnapshotAccounts()) as fleet:
         (a,) = fleet.replicas
         await _six_versions(fleet)
@@ -61,9 +57,7 @@ async def test_a_command_returns_unknown_if_a_trimmed_event_used_its_client_sequ
         assert (again.source, again.result.balance_cents) == (ResponseSource.FRESH, 155)
 
 
-async def test_a_replica_without_cached_state_fails_on_a_trimmed_account_that_has_no_snapshot() -> (
-    None
-):
+async def test_a_replica_without_cached_state_fails_on_a_trimmed_account_that_has_no_snapshot():
     async with open_fleet(2) as fleet:
         a, b = fleet.replicas
         await _six_versions(fleet, a)
@@ -123,9 +117,7 @@ async def test_a_deleted_account_is_not_recreated_even_where_the_log_would_allow
         assert await fleet.history(X) == []
 
 
-async def test_a_command_whose_write_commits_at_an_unexpected_version_returns_an_error_marked_as_applied() -> (
-    None
-):
+async def test_a_command_whose_write_commits_at_an_unexpected_version_returns_an_error_marked_as_applied():
     async with open_fleet(1) as fleet:
         (a,) = fleet.replicas
         a.log.on_write(ReportVersion(7))

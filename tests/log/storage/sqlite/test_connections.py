@@ -58,9 +58,7 @@ def test_a_lock_timeout_writes_nothing_and_the_next_write_commits(path: Path, mo
         log.write(key(1), 1)
 
 
-def test_server_timestamps_keep_advancing_when_the_clock_is_behind_the_last_stored_timestamp() -> (
-    None
-):
+def test_server_timestamps_keep_advancing_when_the_clock_is_behind_the_last_stored_timestamp():
     clock = ManualClock(1_000)
     stored = WallMs(1_000 + 365 * 86_400_000)
     time = ServerTime(clock, not_below=stored)
