@@ -140,7 +140,7 @@ def test_the_log_file_lock_is_released_when_its_owner_is_killed_even_if_a_forked
     os.kill(owner, signal.SIGKILL)
     os.waitpid(owner, 0)
     try:
-        assert raise_restore_epoch(path) == 1  # needs the file alone
+        assert raise_restore_epoch(path) == 1  # needs exclusive access to the file
     finally:
         os.kill(child, signal.SIGKILL)
         os.close(own)

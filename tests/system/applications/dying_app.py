@@ -1,6 +1,6 @@
-"""An application that is killed again and again. argv: MODULE:APP, socket, kills.
+"""Runs an application and kills it repeatedly. Arguments: MODULE:APP, socket, number of kills.
 
-Each life is forked anew, and goes on with the socket of the one before.
+Each replacement is a new fork that inherits the listening socket.
 """
 
 from __future__ import annotations
@@ -34,13 +34,13 @@ LIBRARIES = [
     "uvicorn.loops.auto",
     "uvicorn.protocols.http.auto",
 ]
-"""Imported before the first fork, so that a life begins within a moment."""
+"""Imported before the first fork, so that each restart is fast."""
 ROOT = Path(__file__).parents[3]
 
 
 @contextmanager
 def dying(app: str, kills: int, environ: Mapping[str, str]) -> Iterator[str]:
-    """Run an application for the time of the block, and kill it so often; gives its address."""
+    """Run an application during the block, and kill it ``kills`` times. Yield its address."""
     listening = socket.create_server(("127.0.0.1", 0))
     program = [sys.executable, "-m", "tests.system.applications.dying_app"]
     path = os.pathsep.join([str(ROOT / "examples/webhooks"), os.environ.get("PYTHONPATH", "")])
@@ -89,7 +89,7 @@ def outside(response: Any) -> Iterator[str]:
 
 
 def client(address: str) -> httpx.AsyncClient:
-    """One connection a request: a pool loses count when its server dies again and again."""
+    """Create a client without keep-alive, because its pool miscounts connections after kills."""
     limits = httpx.Limits(max_connections=None, max_keepalive_connections=0)
     return httpx.AsyncClient(base_url=address, timeout=20, limits=limits)
 

@@ -1,6 +1,7 @@
-"""Servers of one shop whose functions fail and die where a request specifies. argv: database URL, sockets.
+"""Shop servers whose functions raise or crash at the point that a request specifies.
 
-Each is forked anew when it has died, and goes on with the socket of the one before.
+The arguments are the database URL and the sockets. A crashed server is replaced by a new fork that
+inherits its socket.
 """
 
 import os

@@ -1,4 +1,4 @@
-"""A shop with a bank that keeps keys, and a mail server that knows none."""
+"""A shop whose bank supports idempotency keys, and whose mail server does not."""
 
 import os
 from dataclasses import replace

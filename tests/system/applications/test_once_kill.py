@@ -1,4 +1,4 @@
-"""``once`` and ``run`` under kills: two servers, copies of each request, and functions that fail when they wrote."""
+"""``once`` and ``run`` with two crashing servers, duplicate requests, and failures after a write."""
 
 import asyncio
 import collections
@@ -63,7 +63,7 @@ async def requested(ports, keys):
 
 @contextmanager
 def servers(url):
-    """Two of them, for the time of the block; gives their ports."""
+    """Run two servers during the block, and yield their ports."""
     sockets = [socket.create_server(("127.0.0.1", 0)) for _ in "ab"]
     numbers = [listening.fileno() for listening in sockets]
     running = forked.Popen(

@@ -73,7 +73,7 @@ async def unknown(http: httpx.AsyncClient) -> set[str]:
 
 
 async def deliver(http: httpx.AsyncClient, order: int, after_s: float) -> None:
-    """One event, delivered until it is taken, and once more, as vendors do."""
+    """Deliver an event until it is acknowledged, and then once more, as providers do."""
     stripe = Stripe(SECRET)
     await asyncio.sleep(after_s)
     taken = 0

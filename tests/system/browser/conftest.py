@@ -11,12 +11,12 @@ import pytest
 from axe_playwright_python.sync_playwright import Axe
 from playwright.sync_api import Browser, Page, Playwright, expect, sync_playwright
 
-# The first has no window to draw: a page costs it a fifth of the time.
+# The headless shell comes first, because it opens a page five times as fast.
 NAMES = ("chromium-headless-shell", "chromium", "chromium-browser", "google-chrome")
 BROWSER = next((found for name in NAMES if (found := shutil.which(name))), None)
-# A whole Chromium draws its address bar as pages of their own, in processes of their own, for every
-# window: more than half of what a test costs. The first three lines are Playwright's own list, which
-# this one replaces.
+# A full Chromium renders each window's address bar in separate processes, which takes over half of
+# a test's time. This list of disabled features replaces Playwright's, whose entries are in the
+# first three lines.
 _WITHOUT = (
     *("AvoidUnnecessaryBeforeUnloadCheckSync", "DestroyProfileOnBrowserClose", "HttpsUpgrades"),
     *("HttpsFirstBalancedModeAutoEnable", "LensOverlay", "MediaRouter", "PaintHolding"),
@@ -53,7 +53,7 @@ def started() -> Iterator[tuple[Playwright, Browser, asyncio.AbstractEventLoop]]
 
 @pytest.fixture(scope="module")
 def playwright(started: Any) -> Iterator[Playwright]:
-    """Its event loop counts as this thread's for one module only: no async test can run beside it."""
+    """Install Playwright's event loop for one module only, because it prevents async tests."""
     running, _, loop = started
     asyncio._set_running_loop(loop)
     yield running
@@ -99,7 +99,7 @@ def visit(browser: Browser) -> Iterator[Visit]:
 
 def check_open_to_all(page: Page) -> None:
     """The page is accessible in light and dark mode, on a phone, by screen reader and by keyboard."""
-    # Once a page, and only violations come back: the rest takes longer to hand over than to find.
+    # Return only violations, because transferring the other results takes longer than the check.
     if page.evaluate("typeof axe") == "undefined":
         page.evaluate(Axe().axe_script + "\n;null")
     for scheme in ("light", "dark"):

@@ -34,8 +34,8 @@ class Shop:
     """One release of the application.
 
     Args:
-        folder: of its database, which outlives the release.
-        is_fixed: the release whose handler knows events without a reference.
+        folder: The directory of its database, which outlives the release.
+        is_fixed: Whether the handler accepts events without a reference.
         options: Further arguments of ``Landed``.
     """
 
@@ -45,12 +45,12 @@ class Shop:
         self.landed = Landed("shop", self.sessions, **options)
         self.stripe = self.landed.webhooks(Stripe(SECRET))
         self.url = ""
-        """Of its page, while it is served."""
+        """The dashboard's URL while the application is served."""
         self.client = httpx.Client(trust_env=False, timeout=30)
         self.charged: list[str] = []
-        """What reached the bank."""
+        """The paths of the requests that the bank has received."""
         self.is_responding = False
-        """The bank responds. Until then, every response is lost."""
+        """While this is false, every response of the bank is lost."""
         acme = Api("Acme Bank", "https://acme.example")
         acme.transport = httpx.MockTransport(self._bank)
 
@@ -84,12 +84,12 @@ class Shop:
         self.client.close()
 
     def ask(self, order: int) -> None:
-        """Ask for a charge."""
+        """Enqueue a charge."""
         with self.sessions.begin() as db:
             self.charge.later(db, order, amount="49.00", currency="EUR")
 
     def deliver(self, id: str, data: Any) -> int:
-        """One delivery as Stripe makes it, or as a stranger does; returns the status."""
+        """Deliver a signed Stripe webhook, and return the response's status."""
         headers, body = Stripe(SECRET).sign("checkout.session.completed", data, id)
         return self.client.post(f"{self.url}stripe", content=body, headers=headers).status_code
 
@@ -100,7 +100,7 @@ class Shop:
         self.hurry()
 
     def hurry(self) -> None:
-        """Let what is tried again be tried now, for the last time."""
+        """Make each queued task due now, with one attempt left."""
 
         def work(conn: Any) -> None:
             conn.execute(update(task_rows).where(task_rows.c.state == "queued").values(attempts=9))
@@ -119,7 +119,7 @@ class Till:
         self.is_refused = True
 
     def sell(self, *sales: int) -> None:
-        """Save sales, and send what may be sent; on a thread, for the browser's loop runs in this one."""
+        """Save and sync sales on another thread, because Playwright's event loop runs on this one."""
         with ThreadPoolExecutor(1) as till:
             till.submit(self._sell, sales).result()
 
@@ -131,7 +131,7 @@ class Till:
             queue.sync(self._opened, timeout=30)
 
     def left(self) -> int:
-        """How many sales wait."""
+        """Return the number of unsent sales."""
         with DeviceQueue.open(self.path) as queue:
             return queue.status().queued
 
@@ -154,7 +154,7 @@ def _staff(request: Request) -> Operator | None:
 
 @contextmanager
 def served(shop: Shop, port: int = 0) -> Iterator[str]:
-    """Serve it; gives the address of the page."""
+    """Serve the application, and yield the dashboard's URL."""
     with serving.served(shop.app, port) as url:
         shop.url = f"{url}/landed/"
         yield shop.url

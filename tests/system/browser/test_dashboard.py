@@ -40,7 +40,7 @@ def test_the_first_of_two_operators_resolving_the_same_incident_wins(
     ):
         press(card(page, "order/77 has an unknown outcome"), name)
         page.keyboard.type(why)
-        page.keyboard.press("Enter")  # as pasted lines end: it sends nothing
+        page.keyboard.press("Enter")  # a pasted line break must not submit the form
         page.get_by_label("Second approver").fill("cy")
     press(card(ann, "order/77"), "Mark as succeeded")
     expect(card(ann, "order/77")).to_contain_text("ann marked it as succeeded: “is in Acme's list”")
@@ -55,7 +55,9 @@ def test_resolving_an_incident_applies_once_when_the_page_retries_after_lost_res
 ) -> None:
     shop.ask(78)
     page = visit(shop.url)
-    page.route("**/api/live", lambda route: route.abort())  # or the page would hear of it that way
+    page.route(
+        "**/api/live", lambda route: route.abort()
+    )  # so that no live update reveals the result
     page.reload()
     keys: list[str] = []
 
@@ -151,7 +153,7 @@ def test_an_operator_retries_all_failed_events_of_an_incident_with_one_click(
         ann.mouse.down()
         buggy.deliver("evt_late", {})
         buggy.hurry()
-        expect(again).to_have_text("Retry all 21")  # the same button, under a slow finger
+        expect(again).to_have_text("Retry all 21")  # updated in place while it is held down
         expect(incident.get_by_role("link").first).to_be_visible()  # "More" stays open
         ann.mouse.move(0, 0)
         ann.mouse.up()

@@ -126,7 +126,7 @@ def crash_and_lose_commits(
 ) -> None:
     """Promote a standby on which executed effects are pending, and acknowledged requests are missing.
 
-    The sabotage declares that failover lossless, and restarts the processes that know better.
+    The sabotage declares that failover lossless, and restarts the processes that could detect the loss.
     """
     for_each(services, lambda service: service.worker.stop())
     for_each(services, Service.wait_for_requests)

@@ -1,4 +1,4 @@
-"""Asking a running ``python -m demo``, and waiting for what it does by itself."""
+"""Helpers that send requests to a running ``python -m demo``, and poll its state."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ import httpx
 T = TypeVar("T")
 
 HTTP = httpx.Client(verify=False, timeout=20, limits=httpx.Limits(max_keepalive_connections=0))
-"""One for all: to make a client takes longer than to ask. Each request has its own connection."""
+"""A shared client, because creating one is slow. Each request has its own connection."""
 
 
 def until(condition: Callable[[], T], *, seconds: float = 120.0) -> T:

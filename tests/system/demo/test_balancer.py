@@ -1,4 +1,4 @@
-"""The balancer never sends again what was sent."""
+"""The load balancer never resends a request that a replica may have received."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ Session = Callable[["Node", asyncio.StreamReader, asyncio.StreamWriter], Awaitab
 
 @dataclass
 class Node:
-    """A replica for tests: counts what it is sent."""
+    """A fake replica that counts its requests."""
 
     behave: Session
     requests: list[bytes] = field(default_factory=list)
@@ -91,7 +91,7 @@ def post(*headers: str) -> bytes:
 
 
 async def send(port: int, data: bytes) -> bytes:
-    """Send bytes and return what comes back until the end; raises if it is broken off."""
+    """Send bytes, and return the response up to EOF. Raise if the connection is reset."""
     reader, writer = await asyncio.open_connection("127.0.0.1", port)
     try:
         writer.write(data)

@@ -1,4 +1,4 @@
-"""The billing service in a process of its own, killed at one crash point as a machine would be."""
+"""The billing service in a separate process that is killed or suspended at a crash point."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ def killed(
 ) -> bool:
     """Receive invoices and work, until SIGKILL at the point. Return whether one was acknowledged.
 
-    ``passes``: how often the point is passed unharmed first.
+    The process survives the point ``passes`` times first.
     """
     crash_point = (point, passes)
     reader, writer = processes.Pipe(duplex=False)
@@ -76,9 +76,9 @@ async def _live(
 def asleep(
     point: str, db: AppDb, bank: FaultyApi, bus: Path, *, terms: int | None = None
 ) -> Iterator[None]:
-    """A process that sleeps (SIGSTOP) at a point while the block runs, then wakes and works on.
+    """Suspend a process at a point during the block. Then resume it, and wait for its exit.
 
-    It receives an invoice, or with ``terms`` that version of the terms. Its end is waited for.
+    It receives an invoice, or with ``terms`` that version of the terms.
     """
     process = start_child(_sleeper, point, db.dialect, db.url, bank.port, str(bus), terms)
     try:

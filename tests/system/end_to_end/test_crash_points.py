@@ -28,7 +28,7 @@ ROOT = Path(__file__).parents[3]
 
 
 def _pass_time(db: AppDb) -> None:
-    """As if every send deadline were over."""
+    """Expire every send deadline."""
     db.transact(lambda conn: conn.execute(update(effects).values(send_deadline=1)))
 
 

@@ -28,7 +28,7 @@ from tests.system.end_to_end.billing_process import killed
 SQLITE_FIRST = pytest.mark.parametrize(
     "app_db", ["sqlite", pytest.param("postgres", marks=pytest.mark.long)], indirect=True
 )
-"""A process a test: PostgreSQL waits for `make long`."""
+"""Each of these tests starts a process, so only `make long` runs them on PostgreSQL."""
 
 
 @pytest.fixture
@@ -43,7 +43,7 @@ def bus(tmp_path: Path) -> Path:
 
 
 async def is_done_once(service: Billing) -> None:
-    """One receipt, one row, one effect at the bank, one message under one id, nothing broken."""
+    """Assert one receipt, row, charge and message id, and that no invariant is violated."""
     effect = await service.charge()
     assert effect.state == "confirmed"
     assert service.bank.executions == {str(service.stored().idempotency_key): 1}
@@ -120,7 +120,7 @@ async def crash_and_recover(point: str, db: AppDb, bank: FaultyApi, bus: Path) -
     async with billing(db, bank, bus) as service:
         assert service.receipts() == (0 if point == "before_receipt_commit" else 1)
         if not is_acknowledged:
-            response = await service.invoice()  # the shop knows no better
+            response = await service.invoice()  # the sender retries an unacknowledged delivery
             assert response.status_code == 200
         await service.recover()
         await is_done_once(service)

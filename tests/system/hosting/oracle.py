@@ -51,7 +51,7 @@ def list_missing(deployment: Deployment, exchanges: list[Exchange]) -> list[tupl
 def check_consequences(deployment: Deployment, exchanges: list[Exchange]) -> list[str]:
     expected = list_expected(deployment, exchanges)
     happened = list_happened(deployment)
-    # Nobody knows the outcome of a plain request that got no response.
+    # A plain request that got no response has an unknown outcome.
     possible = Counter(
         ("plain", e.number) for e in exchanges if e.route == "plain" and not e.status
     )

@@ -76,7 +76,7 @@ async def test_a_login_with_a_key_pair_signs_the_current_time(tls, trusted, tmp_
         await write_to(server.url, **trusted, identity_key=str(path))
     (login,) = server.respond.call_args_list[0].args
     assert int(login.nonce) == pytest.approx(SystemClock().wall_ms(), abs=60_000)
-    for proof in (named("req_identify_rsa").value, login):  # the recorded one checks this test
+    for proof in (named("req_identify_rsa").value, login):  # the recorded login is a control
         public = serialization.load_der_public_key(base64.b64decode(proof.public_key))
         signature = base64.b64decode(proof.signature)
         public.verify(signature, proof.nonce.encode(), padding.PKCS1v15(), hashes.SHA256())

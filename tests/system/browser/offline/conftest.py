@@ -66,7 +66,7 @@ def only_shop(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Shop]:
 
 @pytest.fixture
 def shop(only_shop: Shop) -> Shop:
-    """The shop, open: a test that failed may have left it closed."""
+    """Return the shop, and restart it if an earlier test has left it stopped."""
     if not only_shop.is_open:
         only_shop.start()
     return only_shop
@@ -80,7 +80,7 @@ def name(request: pytest.FixtureRequest) -> str:
 
 @pytest.fixture(scope="module")
 def devices(browser: Browser) -> list[Device]:
-    """Those that the next test may have."""
+    """Return the idle devices, which later tests reuse."""
     return []
 
 

@@ -81,7 +81,7 @@ class Shop:
             return False
 
     def stop(self, how: signal.Signals = signal.SIGTERM) -> float:
-        """End it; returns after how many seconds it had."""
+        """Send a signal, and return the seconds that the process took to exit."""
         began = time.monotonic()
         self.process.send_signal(how)
         self.process.wait(60)
@@ -103,7 +103,7 @@ class Shop:
         return self.ask("/log", name=name)
 
     def has(self, name: str) -> list[str]:
-        """What was added to a list, in the log's order."""
+        """Return the items that were added to a list, in the log's order."""
         return [event["what"] for event in self.log(name)]
 
 
@@ -138,7 +138,7 @@ class Tab:
         )
 
     def is_sent(self) -> None:
-        """Wait until nothing waits here."""
+        """Wait until the queue has no unsent events."""
         until(lambda: self.status()["waiting"] == 0)
 
     def retry(self) -> None:
@@ -163,7 +163,7 @@ class Device:
         self.context.add_cookies([{"name": "user", "value": user, "url": self.shop.url}])
 
     def clean(self) -> None:
-        """Make it a new device for the next test: a window and a page cost more than most tests."""
+        """Reset the device for the next test, because opening a window takes longer than most tests."""
         page, *others = self.context.pages or [self.context.new_page()]
         for one in others:
             one.close()

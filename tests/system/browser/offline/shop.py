@@ -38,7 +38,7 @@ def evolve(count: int, _event: Added) -> int:
 
 
 def current_user(user: str = Cookie("ann")) -> str:
-    """Who is logged in."""
+    """Return the logged-in user."""
     return user
 
 
@@ -102,7 +102,7 @@ async def change(request: Request) -> dict[str, list[str]]:
 
 @app.get("/asked")
 async def held_up() -> list[str]:
-    """And forget it."""
+    """Return and clear the names whose events were delayed."""
     reported = asked[:]
     asked.clear()
     return reported

@@ -1,4 +1,4 @@
-"""The example of the guide, as it stands there."""
+"""The guide's example, run unchanged."""
 
 from __future__ import annotations
 

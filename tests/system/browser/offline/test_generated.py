@@ -25,7 +25,7 @@ from tests.simulation.gateway_run import (
 from tests.system.browser.offline.devices import Device, Shop, only_chromium, until
 
 STEPS = 60
-# Each request waits in the page until the test has given it its fate.
+# Each request waits in the page until the test has chosen its outcome.
 OPEN = """async ([user, tenant, versions]) => {
   const { openQueue } = await import("/landed/offline/queue.js");
   const pause = () => new Promise((resolve) => setTimeout(resolve, 5));

@@ -24,7 +24,7 @@ pytestmark = pytest.mark.parametrize(
 
 @pytest.fixture
 def open_profile(engine: Engine, shop: Shop, name: str) -> Iterator[Open]:
-    """Starts a browser that keeps what it has in a folder."""
+    """Provide a function that starts a browser with a persistent profile."""
     opened: list[Device] = []
 
     def start(folder: Path) -> tuple[Device, Tab]:
@@ -78,13 +78,13 @@ def test_a_browser_profile_restored_from_a_backup_loses_and_duplicates_no_event(
     device.offline()
     tab.save("two")
     device.context.close()
-    shutil.copytree(now, backup, symlinks=True)  # "two" waits in it
+    shutil.copytree(now, backup, symlinks=True)  # "two" is still queued in the backup
     device, tab = open_profile(now)
     tab.is_sent()
     tab.save("three")
     tab.is_sent()
     device.context.close()
-    _, tab = open_profile(backup)  # from the past
+    _, tab = open_profile(backup)
     tab.save("four")
     tab.is_sent()
     assert shop.has(name) == ["one", "two", "three", "four"]

@@ -1,4 +1,4 @@
-"""What was saved in a browser is in the log once and in order, whatever happens on the way."""
+"""Events that a browser has saved reach the log once and in order, despite failures."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Storage that is full, cleared, private or another user's: nothing is lost in silence."""
+"""No event is lost silently if browser storage is full, cleared, private or another user's."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Several tabs of one browser are one queue."""
+"""The tabs of one browser share one queue."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ def test_two_tabs_share_one_ordered_queue(shop, device, name):
     things = [f"thing {n}" for n in range(6)]
     one.shows_pending(*things)
     two.shows_pending(*things)
-    two.page.close()  # it was looked at last, so it did the work
+    two.page.close()  # it was active last, so it was the sender
     ann.offline(False)
     one.is_sent()
     assert shop.has(name) == things
