@@ -73,7 +73,7 @@ def check(url: str, progress: Progress) -> None:
 
 
 @pytest.mark.parametrize(
-    ("rounds", "acks"), [(3, 400), pytest.param(20, 3_000, highest_seqs=pytest.mark.long)]
+    ("rounds", "acks"), [(3, 400), pytest.param(20, 3_000, marks=pytest.mark.long)]
 )
 def test_acknowledged_writes_survive_a_process_kill(
     postgres_place: LogDatabase, tmp_path: Path, rounds: int, acks: int

@@ -42,7 +42,7 @@ class Writers:
         return [self._read_responses(process) for process in self._processes]
 
     @staticmethod
-    def _reported(process: subprocess.Popen[str]) -> Responses:
+    def _read_responses(process: subprocess.Popen[str]) -> Responses:
         assert process.stdout is not None
         line = next_line(process)
         assert line, f"a writer died: {process.poll()}"
