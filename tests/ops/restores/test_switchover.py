@@ -38,9 +38,9 @@ class Cluster(Servers):
         return run(["switchover", "--database", self.url, "--reason", "patching", *options])
 
     def replicate(self):
-        position = self.old.ask("SELECT pg_current_wal_flush_lsn()::text")
+        position = self.old.query("SELECT pg_current_wal_flush_lsn()::text")
         replayed = f"SELECT replay_lsn >= '{position}' FROM pg_stat_replication"
-        wait_for("replication", lambda: self.old.ask(replayed))
+        wait_for("replication", lambda: self.old.query(replayed))
 
     def cut_off(self):
         """Promote the standby, which nobody uses until the primary has stopped."""
@@ -102,7 +102,7 @@ async def test_effects_wait_for_an_announced_switchover_and_nothing_opens(
     assert (await work(cluster, provider, driver), cluster.incidents()) == (EFFECTS, set())
     assert "restored" not in caplog.text
     audited = "SELECT reason FROM landed.landed_audit_log WHERE action = 'database.switchover'"
-    assert cluster.old.ask(audited) == "patching"
+    assert cluster.old.query(audited) == "patching"
 
 
 @pytest.mark.parametrize("moment", ["before_cursor_execute", "after_cursor_execute"])
@@ -167,7 +167,7 @@ async def test_the_command_notices_a_standby_that_was_cut_off(cluster, capsys):
     announcement, _ = await start_command(cluster, capsys, "--json")
     cluster.cut_off()
     marks = "SELECT marks FROM landed.landed_lineage"
-    wait_for("two checks", lambda: cluster.old.ask(marks) > cluster.new.ask(marks) + 1)
+    wait_for("two checks", lambda: cluster.old.query(marks) > cluster.new.query(marks) + 1)
     cluster.old.shut_down()
     assert await announcement == 1
     assert json.loads(capsys.readouterr().out)["outcome"] == "not_covered"
@@ -183,9 +183,9 @@ async def test_a_process_that_saw_a_lost_commit_overrules_the_announcement(
     async with Shop(cluster.url, provider) as witness:
         await witness.work()
         marks = "SELECT marks FROM landed.landed_lineage"
-        seen = cluster.old.ask(marks)
+        seen = cluster.old.query(marks)
         cluster.old.shut_down()
-        while not is_first and cluster.new.ask(marks) <= seen:
+        while not is_first and cluster.new.query(marks) <= seen:
             await work(cluster, provider)
         assert cluster.incidents() == set()
         witness.landed.runtime.engine.dispose()
@@ -253,9 +253,11 @@ async def test_a_worker_checks_at_every_poll_during_an_announcement(cluster, pro
     cluster.announce("--no-wait")
     marks = "SELECT marks FROM landed.landed_lineage"
     async with Shop(cluster.url, provider) as shop:
-        goal = cluster.old.ask(marks) + 4
+        goal = cluster.old.query(marks) + 4
         async with shop.landed.lifespan(None):
-            await asyncio.to_thread(wait_for, "checks", lambda: cluster.old.ask(marks) >= goal, 30)
+            await asyncio.to_thread(
+                wait_for, "checks", lambda: cluster.old.query(marks) >= goal, 30
+            )
             cluster.age_announcement(130)
             await asyncio.to_thread(wait_for, "calls", lambda: provider.executed.total() == EFFECTS)
 
@@ -267,7 +269,7 @@ async def test_a_later_restore_command_covers_the_promotion(cluster, provider, i
     cluster.switch_over()
     await work(cluster, provider)
     last_commit = "SELECT (extract(epoch FROM pg_last_xact_replay_timestamp()) * 1e6)::bigint"
-    assert command(cluster.url, "--yes")["lost_from_us"] == cluster.old.ask(last_commit)
+    assert command(cluster.url, "--yes")["lost_from_us"] == cluster.old.query(last_commit)
 
 
 @pytest.mark.parametrize("has_checkpoint", [False, True])
@@ -283,7 +285,7 @@ async def test_a_restarted_standby_is_not_mistaken_for_a_backup(
     cluster.new.shut_down()
     cluster.new.start()
     cluster.switch_over()
-    assert cluster.old.ask("SELECT pg_last_xact_replay_timestamp() IS NULL") is has_checkpoint
+    assert cluster.old.query("SELECT pg_last_xact_replay_timestamp() IS NULL") is has_checkpoint
     assert await work(cluster, provider) > 0
     assert ("unknown_outcome" in cluster.incidents()) is not is_announced
 
@@ -297,7 +299,7 @@ async def test_a_recovery_that_streams_up_to_a_target_pauses_effects(cluster, pr
     with (cluster.data / "postgresql.auto.conf").open("a") as settings:
         settings.write("recovery_target_name = 'target'\nrecovery_target_action = 'promote'\n")
     cluster.new.start()
-    wait_for("the recovery", lambda: cluster.new.ask("SELECT NOT pg_is_in_recovery()"))
+    wait_for("the recovery", lambda: cluster.new.query("SELECT NOT pg_is_in_recovery()"))
     cluster.old.shut_down()
     assert (await work(cluster, provider), cluster.incidents()) == (0, {"database_restored"})
 
