@@ -95,8 +95,13 @@ class Service:
         count = len(self._handles)
         assert self.steps() == ["start"] * count + ["end"] * count
 
+    async def check_holds_one_lock_without_snapshot(self) -> None:
+        # A claim also has a shared advisory lock and a snapshot, for the duration of its statement.
+        await until(lambda: self.lock_holders() == [(None, None)])
+        assert "end" not in self.steps()
+
     def lock_holders(self) -> list[Any]:
-        """Return the transaction id and the snapshot of each idle session that has an advisory lock."""
+        """Return the transaction id and the snapshot of each session that has a shared advisory lock."""
         query = text(
             "SELECT backend_xid, backend_xmin FROM pg_stat_activity JOIN pg_locks USING (pid)"
             " WHERE datname = current_database() AND locktype = 'advisory' AND mode = 'ShareLock'"
@@ -123,7 +128,7 @@ async def test_a_task_that_blocks_its_worker_runs_once_and_does_not_hold_back_va
 ):
     service.start_worker(async_url(service.url, f"postgresql+{driver}"))
     await service.begin(kind, holds_gil=holds_gil)
-    assert service.lock_holders() == [(None, None)]
+    await service.check_holds_one_lock_without_snapshot()
     service.start_worker()
     await service.check_ran_once()
 
@@ -175,5 +180,5 @@ async def test_six_long_tasks_run_at_once_through_a_pooler_with_two_connections(
     with pooler(postgres_place, "postgres", tmp_path, service.database) as port:
         service.start_worker(f"postgresql+psycopg://postgres@127.0.0.1:{port}/{service.database}")
         await service.begin(count=6)
-        assert service.lock_holders() == [(None, None)]
+        await service.check_holds_one_lock_without_snapshot()
         await service.check_ran_once()
