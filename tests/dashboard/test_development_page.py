@@ -129,9 +129,9 @@ async def test_the_development_dashboard_resends_a_sample_webhook_as_a_duplicate
 
     async with app, app.landed.lifespan(), page_of(app) as page:
 
-        async def send(key: str = "", **wish: Any) -> Any:
+        async def send(key: str = "", **body: Any) -> Any:
             headers = {"idempotency-key": key} if key else {}
-            response = await page.post("/api/events", json=wish, headers=headers)
+            response = await page.post("/api/events", json=body, headers=headers)
             assert response.status_code == 200, response.text
             await wait_until_done(page, response)
             return response.json()

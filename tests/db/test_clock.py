@@ -48,8 +48,8 @@ def test_the_database_clock_keeps_advancing_when_the_wall_clock_is_set_back(host
 def test_the_database_clock_continues_from_a_stored_time_ahead_of_the_wall_clock(host: Host):
     stored = (T_MS + 60_000) * 1000
     time = NonDecreasingClock(host)
-    assert time.not_below(stored) == 60_000_000
+    assert time.advance_to(stored) == 60_000_000
     host.passes(10)
     assert time.now_us() == stored + 10_000
-    assert time.not_below(stored) == 0, "it is past it"
+    assert time.advance_to(stored) == 0, "it is past it"
     assert time.now_us() == stored + 10_000

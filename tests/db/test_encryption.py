@@ -258,10 +258,10 @@ async def test_stored_payload_hashes_are_not_plain_sha256_digests(
     """A plain digest would reveal an amount or a name to a brute-force search."""
     shop = create_app(app_db)
     seen: set[bytes] = set()
-    monitor = hashlib.sha256
+    real_sha256 = hashlib.sha256
 
     def hashed(data: bytes = b"", **more: Any) -> Any:
-        made = monitor(data, **more)
+        made = real_sha256(data, **more)
         seen.add(made.digest())
         return made
 
@@ -293,7 +293,7 @@ async def test_payloads_are_reencrypted_while_the_application_runs(
     def order(email: str, db: Session) -> dict[str, str]:
         return {"placed_for": email}
 
-    def protected() -> str:
+    def run_encrypt() -> str:
         assert run(["admin", "encrypt", "--database", app_db.url]) == 0
         return capsys.readouterr().out
 
@@ -309,7 +309,7 @@ async def test_payloads_are_reencrypted_while_the_application_runs(
         one, two = (next(iter(payload_keys.PayloadKeys([k])._ciphers)).hex() for k in (ONE, TWO))
         for keys, newest in (([ONE], one), ([TWO, ONE], two)):
             set_keys(*keys)
-            assert f"All payloads are encrypted with key {newest}" in protected()
+            assert f"All payloads are encrypted with key {newest}" in run_encrypt()
             assert not in_files(app_db), "nor in what SQLite keeps beside its tables"
             assert not any(
                 b"ann.smith" in value for kept in stored(app_db).values() for value in kept

@@ -224,12 +224,12 @@ def test_an_effect_with_an_unknown_outcome_finishes_only_on_conclusive_evidence_
     happening: EffectTrigger, situation: EffectSituation
 ) -> None:
     if situation.state is EffectState.UNKNOWN and decide(happening, situation).to in TERMINAL:
-        speaks = happening in (EffectTrigger.REJECTED, EffectTrigger.FENCED) and (
+        covers_all_attempts = happening in (EffectTrigger.REJECTED, EffectTrigger.FENCED) and (
             not situation.has_unknown_attempt
             or situation.is_response_final_for_all
             or situation.is_key_consulted_first
         )
-        assert happening in EVIDENCE or speaks
+        assert happening in EVIDENCE or covers_all_attempts
 
 
 @pytest.mark.parametrize("happening", [EffectTrigger.NOT_SENT, EffectTrigger.NOT_EXECUTED])

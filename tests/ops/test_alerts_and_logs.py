@@ -57,10 +57,11 @@ async def test_undeliverable_alerts_do_not_pile_up_or_block_incoming_events(
     landed.on_incident(pager.page)
     await landed.start()
     runtime = landed.runtime
-    aside = QuarantinedEvent(QuarantineReason.UNSUPPORTED_TYPE, "unknown.v1")
+    quarantined = QuarantinedEvent(QuarantineReason.UNSUPPORTED_TYPE, "unknown.v1")
     for start in range(0, events, 250):
         group = [
-            work_records.new_receipt(f"e{n}", disposition=aside) for n in range(start, start + 250)
+            work_records.new_receipt(f"e{n}", disposition=quarantined)
+            for n in range(start, start + 250)
         ]
         taken = app_db.transact(
             lambda conn, group=group: receipts.store_receipts(app_db.on(conn), group)

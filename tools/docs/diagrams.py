@@ -105,8 +105,11 @@ TRIGGERS = {  # the label in the diagram, and the description in the table
     EffectTrigger.SUPERSEDED: ("", "A newer version replaces it"),
 }
 CONDITIONS = {  # if the condition holds, and if it does not
-    "sure": ("", "an earlier attempt is unknown"),
-    "speaks": ("the rejection covers every attempt", "an earlier attempt may have been executed"),
+    "no_unknown_attempt": ("", "an earlier attempt is unknown"),
+    "covers_all_attempts": (
+        "the rejection covers every attempt",
+        "an earlier attempt may have been executed",
+    ),
     "key_first": ("that covers every attempt", "an earlier attempt may have been executed"),
     "may_resend": ("the contract allows a retry with the same key", ""),
     "cancelling": ("it was requested to cancel the effect", "it was requested for a newer effect"),

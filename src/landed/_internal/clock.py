@@ -108,7 +108,7 @@ class NonDecreasingClock:
                 self._last_us = max(self._last_us, expected_us)
             return self._last_us
 
-    def not_below(self, stored_us: int) -> int:
+    def advance_to(self, stored_us: int) -> int:
         """Advance the clock to ``stored_us``, a Unix time in microseconds, if the clock is behind.
 
         Return how many microseconds the clock was advanced.

@@ -223,7 +223,7 @@ def _advise_on_pooler(app: Landed) -> list[str]:
         "@landed.once commits each key on a second connection. Behind PgBouncer, requests whose "
         "transaction is already open can fill the pool, and then wait for it until they get a 503."
     )
-    if app._resources.keys.uses_orm:
+    if app._resources.keys.uses_django_orm:
         advice = (
             "That needs ATOMIC_REQUESTS, a transaction in a middleware, or session mode. If you use one "
             "of them, set pool_size above the number of concurrent requests of all processes."

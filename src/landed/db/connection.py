@@ -187,7 +187,7 @@ class AppContext:
 
         Return how many microseconds the clock was advanced.
         """
-        return self._time.not_below(stored_us)
+        return self._time.advance_to(stored_us)
 
     def identity_digest(self, *parts: str) -> bytes:
         """Return a keyed hash of the values that identify a record, such as a source and an event id."""

@@ -22,7 +22,7 @@ from landed.effects.call.sdk_errors import (
     is_smtp_unsent,
     iter_causes,
     status_of_error,
-    wrapped_by,
+    wrapped_error_of,
 )
 from landed.effects.rules.contracts import StatusMap
 from landed.effects.rules.states import Ambiguous, NotExecuted, NotSent, RejectedByApi
@@ -294,7 +294,7 @@ class OutcomeDeclaration:
                 return RejectedByApi(
                     _encode_error(cause), str(reply_code), is_expected=is_bad_recipient(cause)
                 )
-            cause = wrapped_by(cause)
+            cause = wrapped_error_of(cause)
         return None
 
 

@@ -867,13 +867,13 @@ class Effect(TaskDefinition[Result], Generic[P]):
             log_error(effect, e)
             slot.is_api_at_fault = False
             return NotSent(format_error(e))
-        is_declared = self._declaration.on_unknown is not None
+        has_on_unknown = self._declaration.on_unknown is not None
         conclude = partial(
             conclude_attempt,
             recorder,
             effect,
             earlier_codes=begun.earlier_codes,
-            is_declared=is_declared,
+            has_on_unknown=has_on_unknown,
             has_predicate=self._declaration.has_predicate,
             expected_statuses=self._declaration.expected_statuses,
         )
@@ -924,11 +924,13 @@ class Effect(TaskDefinition[Result], Generic[P]):
             )
         uses_api = self._declaration.writes_through_api
         slot.is_api_at_fault = has_api_failed(
-            recorder, error, is_declared=is_declared, uses_api=uses_api
+            recorder, error, has_on_unknown=has_on_unknown, uses_api=uses_api
         )
         if timeout.expired() and effect.tenant is not None and not recorder.writes:
             slot.is_tenant_hanging = self._threads.count(self.function.name, effect.tenant) > 1
-        outcome = conclude(return_value=return_value, error=error, declared=declared_outcome)
+        outcome = conclude(
+            return_value=return_value, error=error, declared_outcome=declared_outcome
+        )
         if isinstance(outcome, states.RejectedByApi) and not outcome.is_expected:
             message = "%s %s was rejected with the unexpected status %s"
             with suppress(Exception):  # a log filter's error must not lose the outcome

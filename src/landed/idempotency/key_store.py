@@ -113,7 +113,7 @@ class KeyStore:
         auto_migrate: Create missing tables.
     """
 
-    uses_orm = False
+    uses_django_orm = False
     """Whether functions write with Django's ORM, and take no session."""
 
     def __init__(

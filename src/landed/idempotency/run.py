@@ -272,7 +272,7 @@ async def run(
     if isinstance(db, AsyncSession):
         call = KeyedCall(store, function, key, args, kwargs, db)
         return await db.run_sync(lambda session: run_in_session(call, session, is_async=True))
-    if db is not None or not store.uses_orm:
+    if db is not None or not store.uses_django_orm:
         raise ConfigurationError(
             "landed.run takes an AsyncSession after the key: `await landed.run(function, key, db, "
             "...)`. With a Session, write landed.run_sync(function, key, db, ...)."
@@ -291,7 +291,7 @@ def run_sync(
 ) -> Any:
     """Do the work of ``Landed.run_sync``."""
     db, args = split_session(args)
-    if db is None and store.uses_orm:
+    if db is None and store.uses_django_orm:
         return store.run_implicitly(KeyedCall(store, function, key, args, kwargs))  # type: ignore[attr-defined]
     if db is None and store.is_session_optional and store.scoped is not None:
         db = store.scoped()
@@ -306,7 +306,7 @@ def run_sync(
 def fence(store: KeyStore, args: tuple[Any, ...]) -> Any:
     """Do the work of ``Landed.fence``."""
     db, args = split_session(args)
-    if (db is None) != store.uses_orm:
+    if (db is None) != store.uses_django_orm:
         raise ConfigurationError(
             "Write landed.fence(db, resource, version). With Django's ORM, omit db."
         )

@@ -175,8 +175,8 @@ def load_events(
     """
     events: Mapping[UUID, ReceiptRow]
     recoveries: Sequence[Recovery] = ()  # a claim has its event only if there are none
-    if all(claim.subject for claim in claims):
-        claimed_events = (_stored_event(_PICK_COLUMNS(claim.subject or ())) for claim in claims)
+    if all(claim.subject_row for claim in claims):
+        claimed_events = (_stored_event(_PICK_COLUMNS(claim.subject_row or ())) for claim in claims)
         events = {event.receipt_id: event for event in claimed_events}
     else:
         assert db is not None, "a claim without its event is loaded with a connection"

@@ -133,7 +133,7 @@ async def test_a_task_that_blocks_its_worker_runs_once_and_does_not_hold_back_va
     await service.check_ran_once()
 
 
-async def test_a_task_runs_once_although_a_new_worker_is_first_after_an_outage(
+async def test_a_task_runs_once_even_if_a_new_worker_connects_first_after_an_outage(
     service, postgres_place
 ):
     cluster = postgres_place.cluster

@@ -97,7 +97,7 @@ def visit(browser: Browser) -> Iterator[Visit]:
     assert wrong == []
 
 
-def check_open_to_all(page: Page) -> None:
+def check_accessibility(page: Page) -> None:
     """The page is accessible in light and dark mode, on a phone, by screen reader and by keyboard."""
     # Return only violations, because transferring the other results takes longer than the check.
     if page.evaluate("typeof axe") == "undefined":

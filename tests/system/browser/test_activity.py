@@ -9,7 +9,7 @@ import pytest
 from playwright.sync_api import Locator, Page, Route, expect
 
 from tests.system.browser.bookshop import HOUR, Bookshop, served
-from tests.system.browser.conftest import Visit, check_open_to_all
+from tests.system.browser.conftest import Visit, check_accessibility
 
 HOSTILE = (
     "<img src=x onerror=window.attacked=1>",
@@ -177,15 +177,15 @@ def test_the_activity_and_workers_pages_pass_accessibility_checks(
     page = visit(f"{shop.url}workers")
     expect(page.locator("#workers")).to_contain_text("Alive")
     expect(page.locator("#schedules tr", has_text="expire_carts")).to_contain_text("Succeeded")
-    check_open_to_all(page)
+    check_accessibility(page)
     page.get_by_role("link", name="Activity").click()
     expect(rows(page, "Rejected")).to_be_visible()
     page.get_by_text("Show as a table").click()
     page.get_by_label("Select order/54").check()
-    check_open_to_all(page)
+    check_accessibility(page)
     press(page, "Cancel 1…")
-    check_open_to_all(page)
+    check_accessibility(page)
     press(page, "Back")
     rows(page, "order/51").filter(has_text="Unknown").click()
     expect(page.get_by_role("dialog")).to_contain_text("may or may not have been executed")
-    check_open_to_all(page)
+    check_accessibility(page)

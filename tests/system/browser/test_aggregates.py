@@ -6,7 +6,7 @@ import pytest
 from playwright.sync_api import expect
 
 from tests.system.browser.accounts import served
-from tests.system.browser.conftest import Visit, check_open_to_all
+from tests.system.browser.conftest import Visit, check_accessibility
 
 HOSTILE = "<img src=x onerror=window.attacked=1>"
 
@@ -30,6 +30,6 @@ def test_a_search_shows_an_aggregates_history_and_its_state_only_with_a_reason(
         expect(card.locator(".payload")).to_have_text('{"cents": 380}')
         expect(card.locator("tbody tr")).to_contain_text([HOSTILE, "salary"])
         assert page.evaluate("window.attacked") is None
-        check_open_to_all(page)
+        check_accessibility(page)
         page.goto(f"{url}?find=account/43")
         expect(page.get_by_role("heading", name="No results for account/43")).to_be_visible()

@@ -10,7 +10,7 @@ from playwright.sync_api import Page, expect
 from landed.dashboard import activity
 from landed.ops.triage import bulk
 from tests.system.browser.bookshop import served
-from tests.system.browser.conftest import Visit, check_open_to_all
+from tests.system.browser.conftest import Visit, check_accessibility
 from tests.system.browser.test_activity import press
 
 pytestmark = pytest.mark.slow
@@ -42,7 +42,7 @@ def test_an_operator_cancels_the_previewed_work_of_a_function(tmp_path: Path, vi
         disconnect_after_one_request(page, "**/api/cancellations")
         press(page, "Cancel 7 calls")
         expect(dialog).to_contain_text("Stopped with 2 done, 5 left.")
-        check_open_to_all(page)
+        check_accessibility(page)
         page.unroute_all()
         press(page, "Cancel 7 calls")
         expect(dialog).to_contain_text("Cancelled 7 calls of request_review")

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import Locator, Page, Route, expect
 
-from tests.system.browser.conftest import Visit, check_open_to_all
+from tests.system.browser.conftest import Visit, check_accessibility
 from tests.system.browser.shop import Shop, served
 
 
@@ -91,7 +91,7 @@ def test_a_card_shows_its_payload_only_for_a_reason(shop: Shop, visit: Visit) ->
     page.keyboard.type("ticket 7")
     page.keyboard.press("Enter")
     expect(incident.locator(".payload")).to_contain_text("76")
-    check_open_to_all(page)
+    check_accessibility(page)
     press(incident, "Mark as succeeded")
     incident.get_by_label("How did you verify this?").fill("seen in the portal")
     page.get_by_label("Decide without an approver").check()
@@ -179,7 +179,7 @@ def test_the_dashboard_pages_pass_accessibility_checks(
     with served(shop) as url:
         page = visit(url)
         expect(page.get_by_role("heading", level=1)).to_have_text("No open incidents")
-        check_open_to_all(page)
+        check_accessibility(page)
         shop.ask(77)
         shop.fail(12)
         expect(card(page, "failed stripe.paid")).to_contain_text("12 events")
@@ -190,16 +190,16 @@ def test_the_dashboard_pages_pass_accessibility_checks(
             "link", name="evt_"
         ).first  # which ones are listed depends on their retries
         name = first.inner_text()
-        check_open_to_all(page)
+        check_accessibility(page)
         first.click()
         expect(page.get_by_role("heading", level=1)).to_have_text(f"{name} needs an operator")
         expect(page.locator(".timeline li").first).to_be_visible()
-        check_open_to_all(page)
+        check_accessibility(page)
 
         monkeypatch.setattr(shop.stripe.provider, "has_configured_secret", False)
         page.goto(f"{url}dev")
         expect(page.locator("#one")).to_contain_text("KeyError: 'client_reference_id'")
-        check_open_to_all(page)
+        check_accessibility(page)
         body = page.get_by_role("textbox")
         body.fill(
             body.input_value().replace('"id": "cs_', '"client_reference_id": "7", "id": "cs_')

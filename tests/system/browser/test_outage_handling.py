@@ -8,7 +8,7 @@ import httpx
 from playwright.sync_api import Locator, Page, expect
 
 from landed import Api
-from tests.system.browser.conftest import Visit, check_open_to_all
+from tests.system.browser.conftest import Visit, check_accessibility
 from tests.system.browser.shop import Shop, served
 from tests.system.browser.test_dashboard import press
 
@@ -42,7 +42,7 @@ def test_operators_pause_an_effect_read_a_traceback_and_resolve_grouped_incident
         traceback = first.locator(".traceback")
         expect(traceback).to_contain_text(", in charge")
         expect(traceback).to_contain_text("httpx.ReadTimeout: no response within 10 s")
-        check_open_to_all(ann)
+        check_accessibility(ann)
 
         press(first, "Mark as succeeded")
         first.get_by_label("How did you verify this?").fill("it is in the bank's list")
@@ -90,7 +90,7 @@ def test_an_operator_repairs_the_effects_of_a_bad_release(tmp_path: Path, visit:
         expect(typo.locator(".traceback")).to_contain_text(", in ship")
         press(typo, "Retry all 2")
         expect(typo).to_contain_text("A write through another client may have happened")
-        check_open_to_all(page)
+        check_accessibility(page)
 
         paths.update(dict.fromkeys(orders, "/200"))
         typo.get_by_label("Reason").fill("the typo is fixed")

@@ -4,7 +4,7 @@ import pytest
 from playwright.sync_api import expect
 
 from tests.system.browser import marketplace
-from tests.system.browser.conftest import check_open_to_all
+from tests.system.browser.conftest import check_accessibility
 
 
 @pytest.fixture(scope="module")
@@ -21,7 +21,7 @@ def test_a_refunded_order_has_one_timeline_and_no_state(url, visit):
     steps = ["charge", "expire", "close_payment", "payment_intent.succeeded", "refund"]
     expect(page.locator(".steps h2 b")).to_have_text(steps)
     expect(page.locator("#query")).to_have_text("order/3")
-    check_open_to_all(page)
+    check_accessibility(page)
 
 
 @pytest.mark.parametrize(

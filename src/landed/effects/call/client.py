@@ -32,7 +32,7 @@ from landed.effects.call.sdk_errors import (
     iter_causes,
     status_of,
     status_of_error,
-    wrapped_by,
+    wrapped_error_of,
 )
 from landed.effects.network.sdk_recording import BlockedWriteError, Observer, is_generated_key
 from landed.effects.network.transport import (
@@ -93,7 +93,7 @@ class Exchange:
     is_ambiguous_4xx: bool = False
     is_open: bool = True
     error: BaseException | None = None
-    other_host: bool = False
+    is_other_host: bool = False
     """It is an SDK's write to a host other than the API's. It has no key, and is not the effect's write."""
     path: str = ""
     status: int = 0
@@ -249,9 +249,9 @@ class RequestRecorder:
             if not exchange.is_write:
                 self.last_read = exchange
                 return exchange
-            exchange.other_host = is_sdk and not self.api.serves(request.url)
+            exchange.is_other_host = is_sdk and not self.api.serves(request.url)
             self._check_failover(request, exchange)
-            if exchange.other_host:
+            if exchange.is_other_host:
                 self._check_endpoint(request, is_other_host=True)
                 self._other_host_writes.append(exchange)
                 self.other_host = request.url.netloc.decode()
@@ -331,11 +331,11 @@ class RequestRecorder:
         The API's own write is blocked only after one to the same path, and not after a log message.
         """
         earlier_writes = list(self._other_host_writes)
-        if exchange.other_host:
+        if exchange.is_other_host:
             earlier_writes += self.writes
         for earlier in earlier_writes:
             is_repeat = earlier.path == exchange.path or (
-                exchange.other_host and not earlier.is_open
+                exchange.is_other_host and not earlier.is_open
             )
             if is_repeat and isinstance(earlier.outcome, UNKNOWN):
                 raise BlockedWriteError(
@@ -635,10 +635,10 @@ def conclude_attempt(
     effect: EffectView,
     *,
     earlier_codes: frozenset[str | None],
-    is_declared: bool,
+    has_on_unknown: bool,
     has_predicate: bool,
     expected_statuses: frozenset[str],
-    declared: NotSent | RejectedByApi | None = None,
+    declared_outcome: NotSent | RejectedByApi | None = None,
     return_value: Any,
     error: BaseException | None,
 ) -> AttemptOutcome:
@@ -650,10 +650,10 @@ def conclude_attempt(
         recorder: The HTTP requests that the function made.
         effect: The effect's row from when the attempt began.
         earlier_codes: The response codes of the earlier attempts whose outcome is unknown.
-        is_declared: Whether the application set ``on_unknown``.
+        has_on_unknown: Whether the application set ``on_unknown``.
         has_predicate: Whether ``fail_on`` is a function.
         expected_statuses: The status codes that the application treats as business rejections.
-        declared: The meaning of ``error`` according to ``retry_on`` and ``fail_on``.
+        declared_outcome: The meaning of ``error`` according to ``retry_on`` and ``fail_on``.
         return_value: The function's return value.
         error: The exception that the function raised, or the timeout error.
     """
@@ -664,11 +664,11 @@ def conclude_attempt(
     return_value = return_value.value if is_found else return_value
     is_chained = error is not None and (error.__cause__ or error.__context__) is not None
     # At most once with a client that is not recorded: the write may have come before the read.
-    is_unobserved = is_declared and not (recorder.via or contract.is_same_key_safe)
+    is_unobserved = has_on_unknown and not (recorder.via or contract.is_same_key_safe)
     may_follow_write = is_unobserved and not sends and contract.ambiguity == "manual"
     read = recorder.last_read
     # An SDK reports a status in its exception. Another exception may be that of a later, unrecorded write.
-    needs_status = is_declared or (
+    needs_status = has_on_unknown or (
         read is not None and read.is_sdk and not contract.is_same_key_safe
     )
     is_read_outage = _is_ended_by_outage(read, error, return_value, needs_status=needs_status)
@@ -688,7 +688,7 @@ def conclude_attempt(
             and recorder.api.follows_key_check(error, recorder.key),
             earlier_codes=earlier_codes,
             is_same_write=recorder.is_same_write if is_rejected else None,
-            is_declared=is_declared,
+            has_on_unknown=has_on_unknown,
             sends=sends,
             blocked=recorder.blocked,
             blocked_reason=recorder.blocked_reason,
@@ -697,10 +697,10 @@ def conclude_attempt(
             is_key_read=recorder.is_key_read,
             is_read_outage=is_read_outage and not may_follow_write,
             error="" if error is None else format_error(error),
-            claim=_read_claim(error),
+            claim=_outcome_stated_by(error),
             is_claim_chained=is_chained and isinstance(error, Rejected),
             has_later_read=recorder.last_read is not None,
-            declared=declared,
+            declared=declared_outcome,
             has_predicate=has_predicate,
             expected_statuses=expected_statuses,
             is_lost=has_lost_response(error),
@@ -718,7 +718,7 @@ def conclude_attempt(
 
 
 def has_api_failed(
-    recorder: RequestRecorder, error: BaseException | None, *, is_declared: bool, uses_api: bool
+    recorder: RequestRecorder, error: BaseException | None, *, has_on_unknown: bool, uses_api: bool
 ) -> bool:
     """Return whether a failed call points to the API or the network, and not to the function.
 
@@ -737,7 +737,7 @@ def has_api_failed(
     if error is None:  # the function may have returned another client's error response
         return not exchanges
     # An SDK that Landed does not record reports outages with classes of its own.
-    is_from_sdk = is_declared and not exchanges and type(error).__module__ != "builtins"
+    is_from_sdk = has_on_unknown and not exchanges and type(error).__module__ != "builtins"
     return is_from_sdk or any(
         isinstance(cause, NotSentError | ConnectionError | TimeoutError)
         or (status_of_error(cause) or 0) >= 500
@@ -786,7 +786,7 @@ def _to_builtins(value: Any) -> Any:
     raise TypeError(f"A value of type {type(value).__name__} cannot be stored as JSON.")
 
 
-def _read_claim(error: BaseException | None) -> AttemptOutcome | None:
+def _outcome_stated_by(error: BaseException | None) -> AttemptOutcome | None:
     if isinstance(error, NotSentError):
         return NotSent(format_error(error))
     if not isinstance(error, Rejected):
@@ -808,7 +808,7 @@ def _is_ended_by_outage(
         for cause in iter_causes(error):
             if cause is read.error:
                 return True
-            if wrapped_by(cause) is None and _read_claim(cause) is None:
+            if wrapped_error_of(cause) is None and _outcome_stated_by(cause) is None:
                 return False  # a handler for the read's error went on, and failed by itself
         return False
     # The function may have ignored the read's status, and failed in another client.

@@ -59,7 +59,7 @@ def iter_causes(error: BaseException | None) -> Iterator[BaseException]:
             stack += cause.exceptions
 
 
-def wrapped_by(error: BaseException) -> BaseException | None:
+def wrapped_error_of(error: BaseException) -> BaseException | None:
     """Return the exception that ``error`` was raised ``from``, or that it has as an argument."""
     is_argument = any(argument is error.__context__ for argument in error.args)
     return error.__cause__ or (error.__context__ if is_argument else None)

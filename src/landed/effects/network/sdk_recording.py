@@ -175,7 +175,7 @@ def _begin(recorder: SdkRecorder, request: Any, body: Any, **extensions: Any) ->
 
 def _fake_for(recorder: SdkRecorder, exchange: Any) -> Any:
     """Return the transport that replaces the API in tests, if the request is the API's."""
-    return None if exchange.other_host else recorder.api.transport
+    return None if exchange.is_other_host else recorder.api.transport
 
 
 def _convert(request: Any, body: Any) -> httpx.Request:

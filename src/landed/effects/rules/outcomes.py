@@ -52,7 +52,7 @@ class ObservedAttempt:
         follows_key_check: The API gives this attempt's rejection only after it has looked at the key.
         earlier_codes: The response codes of the earlier attempts whose outcome is unknown.
         is_same_write: The write equals the earlier ones whose outcome is unknown. ``None`` if not known.
-        is_declared: The application set ``on_unknown``, so the write may not be recorded.
+        has_on_unknown: The application set ``on_unknown``, so the write may not be recorded.
         sends: The result of each recorded write request, in order.
         blocked: The reason why the ``api`` client blocked a write, or ``""``.
         blocked_reason: The kind of incident for that write.
@@ -81,7 +81,7 @@ class ObservedAttempt:
     follows_key_check: bool = False
     earlier_codes: frozenset[str | None] = frozenset()
     is_same_write: bool | None = None
-    is_declared: bool = False
+    has_on_unknown: bool = False
     sends: tuple[Send, ...] = ()
     blocked: str = ""
     blocked_reason: EffectReason = EffectReason.BLOCKED_WRITE
@@ -307,7 +307,7 @@ def _limit_retries(attempt: ObservedAttempt, outcome: AttemptOutcome) -> Attempt
     if attempt.sends or stays_unknown:
         return outcome  # the contract allows no retry
     # Incidents of the function's own errors are grouped, so that an operator can retry them at once.
-    may_be_sent = attempt.is_declared or attempt.is_network_error or attempt.returned_error
+    may_be_sent = attempt.has_on_unknown or attempt.is_network_error or attempt.returned_error
     is_own = not (may_be_sent or attempt.follows_unknown)
     halt = EffectReason.FUNCTION_ERROR if is_own else EffectReason.UNRECORDED_ERROR
     return Ambiguous(detail, code, halt=halt)

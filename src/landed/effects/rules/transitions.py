@@ -60,7 +60,7 @@ class EffectTrigger(Enum):
     """An event that can change an effect's state, such as a successful response or a timeout."""
 
     REQUESTED_AGAIN = "requested_again"
-    REQUESTED_OTHERWISE = "requested_otherwise"
+    REQUESTED_WITH_OTHER_PAYLOAD = "requested_with_other_payload"
     BEGIN = "begin"
     NOT_SENT = "not_sent"
     SUCCESS = "success"
@@ -79,7 +79,7 @@ class EffectTrigger(Enum):
     ABSENT_FENCED = "absent_fenced"
     TOMBSTONED = "tombstoned"
     ALREADY_COMPLETED = "already_completed"
-    RESEND_OVER = "resend_over"
+    RESEND_WINDOW_ENDED = "resend_window_ended"
     RETRIES_EXHAUSTED = "retries_exhausted"
     LOOKUPS_EXHAUSTED = "lookups_exhausted"
     REQUEUE = "requeue"
@@ -140,14 +140,14 @@ _COLUMNS: Final = ("pending", "retry", "sending", "accepted", "unknown", "parked
 TABLE: Final = MappingProxyType(
     {
         EffectTrigger.REQUESTED_AGAIN: "= = = = = = =",
-        EffectTrigger.REQUESTED_OTHERWISE: "x x x x x x x",
+        EffectTrigger.REQUESTED_WITH_OTHER_PAYLOAD: "x x x x x x x",
         EffectTrigger.BEGIN: "sending sending x x sending?may_resend:x x x",
-        EffectTrigger.NOT_SENT: ". late retry?sure:unknown late late late late",
+        EffectTrigger.NOT_SENT: ". late retry?no_unknown_attempt:unknown late late late late",
         EffectTrigger.SUCCESS: ". late confirmed confirmed confirmed confirmed late",
         EffectTrigger.ACCEPTED: ". late accepted = accepted accepted late",
-        EffectTrigger.REJECTED: ". late rejected?speaks:unknown rejected rejected?speaks:= late late",
+        EffectTrigger.REJECTED: ". late rejected?covers_all_attempts:unknown rejected rejected?covers_all_attempts:= late late",
         EffectTrigger.FENCED: ". late fenced?key_first:unknown fenced?key_first:= fenced?key_first:= late late",
-        EffectTrigger.NOT_EXECUTED: ". late retry?sure:unknown late late late late",
+        EffectTrigger.NOT_EXECUTED: ". late retry?no_unknown_attempt:unknown late late late late",
         EffectTrigger.AMBIGUOUS: ". late unknown late = late late",
         EffectTrigger.IN_FLIGHT: ". late unknown late = late late",
         EffectTrigger.KEY_CONFLICT: ". late unknown late = late late",
@@ -162,7 +162,7 @@ TABLE: Final = MappingProxyType(
             " cancelled?cancelling:fenced cancelled?cancelling:fenced ="
         ),
         EffectTrigger.ALREADY_COMPLETED: "x x x confirmed confirmed confirmed late",
-        EffectTrigger.RESEND_OVER: "x x x x = x x",
+        EffectTrigger.RESEND_WINDOW_ENDED: "x x x x = x x",
         EffectTrigger.RETRIES_EXHAUSTED: "x parked x x x x x",
         EffectTrigger.LOOKUPS_EXHAUSTED: "x x x = = x x",
         EffectTrigger.REQUEUE: "x x x x x retry x",
@@ -205,9 +205,9 @@ def decide(trigger: EffectTrigger, situation: EffectSituation) -> EffectTransiti
 
 def _is_condition_met(condition: str, situation: EffectSituation) -> bool:
     match condition:
-        case "sure":
+        case "no_unknown_attempt":
             return not situation.has_unknown_attempt
-        case "speaks":
+        case "covers_all_attempts":
             return not situation.has_unknown_attempt or situation.is_response_final_for_all
         case "key_first":
             return not situation.has_unknown_attempt or situation.is_key_consulted_first

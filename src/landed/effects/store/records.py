@@ -209,9 +209,13 @@ def claimed_views(
     ``db`` is needed only for the effects that the claim statement has not already read.
     """
     loaded_effects = [
-        _to_view(_PICK_COLUMNS(claim.subject)) for claim in batch if claim.subject is not None
+        _to_view(_PICK_COLUMNS(claim.subject_row))
+        for claim in batch
+        if claim.subject_row is not None
     ]
-    if missing := [claim.row.cause_id or claim.task_id for claim in batch if claim.subject is None]:
+    if missing := [
+        claim.row.cause_id or claim.task_id for claim in batch if claim.subject_row is None
+    ]:
         assert db is not None, "a claim without its effect is loaded with a connection"
         loaded_effects += views(db.conn, missing)
     return {effect.effect_id: effect for effect in loaded_effects}

@@ -888,7 +888,7 @@ def report_expired_key(db: AppConnection, effect: EffectView, contract: Contract
     """
     if effect.reason in _CRITICAL_REASONS:
         return False
-    transition = decide(EffectTrigger.RESEND_OVER, situation_of(effect.history, contract))
+    transition = decide(EffectTrigger.RESEND_WINDOW_ENDED, situation_of(effect.history, contract))
     if transition.kind is not TransitionKind.STAY:
         return False
     if not try_transition(

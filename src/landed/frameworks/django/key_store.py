@@ -27,7 +27,7 @@ T = TypeVar("T")
 class DjangoKeyStore(KeyStore):
     """The keys of an application that uses Django's ORM. ``manage.py migrate`` creates their tables."""
 
-    uses_orm = True
+    uses_django_orm = True
 
     def __init__(self, name: str, alias: str, create_runtime: Callable[[], Runtime]) -> None:
         super().__init__(name, None, create_runtime, auto_migrate=False)

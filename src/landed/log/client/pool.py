@@ -391,7 +391,7 @@ SEARCH_LAST_S: Final = 1.0
 """Initial and maximum backoff between leader searches. Exponential, with 50% jitter."""
 
 _CHANGE: Final = Sharing.CHANGE  # enum member lookup is slow
-_NO_USE_ELSEWHERE: Final = (PoolClosedError, PoolExhaustedError)
+_LOCAL_POOL_ERRORS: Final = (PoolClosedError, PoolExhaustedError)
 """Errors caused by the pool's own limits, which another node would not fix."""
 
 MutationResponse = Appended | Trimmed | Deleted
@@ -452,7 +452,7 @@ async def _try_nodes(
             return outcome
         if isinstance(outcome, NotLeaderError):
             _follow_redirect(cluster, search, address, outcome)
-        elif isinstance(outcome, NotSentError) and not isinstance(outcome, _NO_USE_ELSEWHERE):
+        elif isinstance(outcome, NotSentError) and not isinstance(outcome, _LOCAL_POOL_ERRORS):
             cluster.book.demote(address)
         else:
             raise outcome
@@ -579,7 +579,7 @@ async def send_read(
         if (
             left_s <= 0
             or not isinstance(outcome, _LEADERLESS)
-            or isinstance(outcome, _NO_USE_ELSEWHERE)
+            or isinstance(outcome, _LOCAL_POOL_ERRORS)
         ):
             raise outcome
         await asyncio.sleep(min(left_s, pause_s * (0.5 + 0.5 * cluster.jitter.random())))
@@ -608,7 +608,7 @@ async def _try_read_nodes(
             has_redirect = _follow_redirect(cluster, search, address, last_error)
         elif isinstance(result, RequestNotSent):
             last_error = call.annotate(result.error)
-            if isinstance(last_error, _NO_USE_ELSEWHERE):
+            if isinstance(last_error, _LOCAL_POOL_ERRORS):
                 return last_error
             cluster.book.demote(address)
         else:

@@ -75,7 +75,7 @@ class TaskLoader:
     async def read(self, claims: Sequence[Claim]) -> tuple[list[LoadedTask], list[_Write]]:
         """Return the tasks that can run, and the writes that the caller must commit before they do."""
         prepare = partial(self._prepare_tasks, claims)
-        if not all(claim.row.kind == "job" or claim.subject is not None for claim in claims):
+        if not all(claim.row.kind == "job" or claim.subject_row is not None for claim in claims):
             return await self._database.read(prepare)
         functions = (self._handlers[claim.function].function for claim in claims)
         if all(isinstance(function, AsyncHandler) for function in functions):

@@ -99,7 +99,7 @@ class Claim(Struct, frozen=True, gc=False, eq=False):
     expired_leases: int
     """The consecutive leases that expired. The task may have killed its worker each time."""
     row: TaskRow
-    subject: Sequence[Any] | None = None
+    subject_row: Sequence[Any] | None = None
     """All columns of the event or effect that the task is about, if the claim has read them.
 
     They may be outdated, so a write must still check the state.
