@@ -143,7 +143,7 @@ async def test_the_development_dashboard_resends_a_sample_webhook_as_a_duplicate
             assert again["id"] == first["id"]
             assert "no handler ran" in again["description"]
             new = [await send(f"{vendor}-k", **known, fresh=True) for _ in range(2)]
-            assert new[0]["id"] == new[1]["id"] != first["id"], "a press that is repeated is one"
+            assert new[0]["id"] == new[1]["id"] != first["id"], "one key creates only one event"
         assert sorted(app.notes()) == ["paystack"] * 2 + ["stripe"] * 2
         nobody = await page.post("/api/events", json={"source": "acme", "type": "x", "data": {}})
         assert (nobody.status_code, "stripe, paystack" in nobody.text) == (404, True)

@@ -146,7 +146,7 @@ async def test_no_table_contains_a_payload_in_plain_text(
         assert await shop.resolve(failing, "discard") == 200
     tables = stored(app_db)
     assert [name for name, kept in tables.items() if b"ann.smith" in b" ".join(kept)] == []
-    assert b"ch_1" in tables["landed_effects.effect_key"], "what is searched by stays"
+    assert b"ch_1" in tables["landed_effects.effect_key"], "keys stay in plain text, for searches"
 
 
 async def test_a_missing_encryption_key_blocks_work_until_it_is_restored_and_repeats_nothing(
@@ -310,7 +310,7 @@ async def test_payloads_are_reencrypted_while_the_application_runs(
         for keys, newest in (([ONE], one), ([TWO, ONE], two)):
             set_keys(*keys)
             assert f"All payloads are encrypted with key {newest}" in run_encrypt()
-            assert not in_files(app_db), "nor in what SQLite keeps beside its tables"
+            assert not in_files(app_db), "SQLite's files contain no plain text"
             assert not any(
                 b"ann.smith" in value for kept in stored(app_db).values() for value in kept
             )
@@ -361,7 +361,7 @@ async def test_the_erase_command_removes_personal_data_from_all_tables_and_dupli
         assert "about charge/ch_2" in report
         left = stored(app_db)
         assert [name for name, kept in left.items() if b"ann.smith" in b" ".join(kept)] == []
-        assert not in_files(app_db), "nor in what SQLite keeps beside its tables"
+        assert not in_files(app_db), "SQLite's files contain no plain text"
         assert [name for name, kept in left.items() if b"bob@" in b" ".join(kept)]
 
         assert await shop.deliver("charge.refunded", refund("ch_1"), "evt_1") == 200

@@ -1,4 +1,4 @@
-"""Operations: undeliverable alerts, logs without secrets, shutdown and stopped queues."""
+"""Undeliverable alerts, and logs without secrets."""
 
 from __future__ import annotations
 
@@ -122,9 +122,8 @@ async def test_logs_contain_no_payloads_and_show_keys_or_event_ids_only_in_funct
             response = await service.invoice(event, id=f"{secret}-i{number}", subject=secret)
             assert response.status_code == 200
         await service.invoice(f"{secret}-e0", id=f"{secret}-i9", cents=1)  # a conflict
-        await service.invoice(
-            f"{secret}-e9", id=f"{secret}-i0", cents=1
-        )  # another payload, one key
+        # The same effect key with a different payload.
+        await service.invoice(f"{secret}-e9", id=f"{secret}-i0", cents=1)
         rejected = await service.client.post("/shop", content=secret.encode())
         assert rejected.status_code in (400, 401)
         await service.recover()

@@ -1,4 +1,4 @@
-"""Code that is not a job is retried after one hang, and gets no third thread after two."""
+"""A callback that hangs once is retried. After two hangs, the worker waits for one of them to end."""
 
 from __future__ import annotations
 
@@ -116,4 +116,7 @@ async def test_a_hanging_decoder_is_contained(app_db, hang, caplog, monkeypatch)
     monkeypatch.setattr(reader, "RETRY_S", 0.05)
     broker = Memory(Message(b"{}", id="1", type="placed"))
     async with Warehouse(app_db, broker, id=own_id, key=None, decode=lambda _: hang() or {}) as app:
-        await assert_contained(app, hang, caplog, app.notes, lambda: broker.connections > 3)
+        # The reader reconnects after each failure. A fourth connection shows that the third try is over.
+        await assert_contained(
+            app, hang, caplog, is_done=app.notes, is_held=lambda: broker.connections > 3
+        )

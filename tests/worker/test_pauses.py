@@ -53,7 +53,7 @@ async def test_pausing_keeps_claimed_tasks_that_wait_for_a_slot_from_starting(
         async with app.sessions.begin() as db:
             for n in range(total):
                 await (slow.later(db, n) if kind == "function" else topic.publish(db, f"t{n}", {}))
-        # This worker has no free capacity, and so no other reason to claim.
+        # All slots are busy, so the worker must notice the pause although it needs no more work.
         queues = ["handle" if kind == "function" else "publish"]
         async with app.working(poll_s=0.02, concurrency=1, queues=queues) as worker:
             (runner,) = (loop for loop in worker.loops if hasattr(loop, "held"))

@@ -70,7 +70,7 @@ async def test_a_worker_runs_the_tasks_of_different_tenants_round_robin(app_db: 
     shop = Shop(app_db.url)
     await shop.landed.start()
     shop.enqueue(kind, {"big": 24, "large": 24, "a": 1, "z": 1})
-    # These have nothing due, and are more than one query checks.
+    # More idle tenants than a single query examines.
     idle = {f"idle{n}": 1 for n in range(tenant_turns._PROBES + 1)}
     shop.enqueue(kind, idle, after=timedelta(days=1))
     await shop.work_until(24)
@@ -106,5 +106,6 @@ async def test_round_robin_scheduling_does_not_scan_the_backlog(app_db: AppDb):
     assert "small" in shop.ran[:20]
     app_db.engine.dispose()
     others = "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database()"
-    await until(lambda: scalar(app_db, others) == 1)  # a session reports when it ends
+    # PostgreSQL flushes a session's statistics when it disconnects.
+    await until(lambda: scalar(app_db, others) == 1)
     assert {name: n for name, n in scalar(app_db, _ROWS_READ).items() if n > 2000} == {}

@@ -72,7 +72,7 @@ class ServerTime:
 
 
 STEP_US: Final = 1_000_000
-"""A wall clock that falls further behind the monotonic clock was set back. Less is drift."""
+"""If the wall clock lags the monotonic clock by more than this, it was set back. A smaller lag is drift."""
 
 
 class NonDecreasingClock:

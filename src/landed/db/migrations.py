@@ -172,7 +172,8 @@ def _apply_missing(conn: Connection, tables: TableSet, version: int) -> int:
 
 
 def _select_part(statements: list[str], tables: TableSet) -> list[str]:
-    """Return those statements of version 1 that create one set of tables. The last records its version."""
+    """Return those statements of version 1 that create one set of tables."""
+    # Each set ends with the statement that records its version, so split there.
     bounds = [n for n, statement in enumerate(statements) if applied_versions.name in statement]
     parts = (statements[start + 1 : end + 1] for start, end in pairwise(bounds))
     return next(part for part in parts if f"'{tables.name}'" in part[-1])

@@ -312,7 +312,7 @@ tasks: Final = Table(
     CheckConstraint(f"kind IN ({_TASK_KINDS},'effect','placeholder')", name=PREFIX + "tasks_kind"),
     CheckConstraint("state IN ('queued','parked')", name=PREFIX + "tasks_state"),
 )
-"""All unfinished work. Rows of the last two kinds only take a place in a queue, and have no key or state."""
+"""All unfinished work. An ``effect`` or ``placeholder`` row only takes a place in a queue, and has no key or state."""
 Index(
     PREFIX + "tasks_key",
     *tasks.c["kind", "function", "key"],
@@ -326,7 +326,7 @@ Index(
     **partial_index("tenant IS NOT NULL"),
 )
 CLAIM_ORDER: Final = tasks.c.ready_at + literal_column("0")
-"""Only the next two indexes have this expression, so the planner cannot give a claim the complete ones."""
+"""The ``+ 0`` makes a claim use the next two indexes, which omit blocked tasks."""
 FREE_TASKS: Final = "NOT is_blocked"
 Index(
     PREFIX + "tasks_free", *tasks.c["queue", "function"], CLAIM_ORDER, **partial_index(FREE_TASKS)
@@ -401,7 +401,7 @@ Index(
     **partial_index("cause_digest IS NOT NULL"),
 )
 FINISHED_STATES: Final = "state IN ('done','cancelled')"
-"""True of every row. Only retention states it, so no other query walks this index for its order."""
+"""An always-true condition that reserves the next index for retention's query."""
 Index(
     PREFIX + "finished_tasks_oldest", finished_tasks.c.finished_at, **partial_index(FINISHED_STATES)
 )
@@ -620,8 +620,9 @@ functions: Final = Table(
     # What a handler or a ``done`` function subscribes to. It is empty for a job or an effect.
     string("topic"),
     string("function"),
-    # The name that all subscriptions of one Python function share, and its first such name.
+    # The name that all subscriptions of one Python function share.
     string("shared_name", nullable=True),
+    # The function's shared_name before any rename. It is unrelated to the database's lineage.
     string("lineage", nullable=True),
     # The prefix with which the keys of a job or an effect are shown, such as "order".
     string("about", nullable=True),

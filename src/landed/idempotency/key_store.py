@@ -70,7 +70,8 @@ _LOG: Final = logging.getLogger("landed")
 
 def scope_of(application: str, caller: str | None, tenant: str | None = None) -> str:
     """Return the namespace of a caller's keys. ``caller`` is ``None`` for shared keys."""
-    names = application, caller or "", tenant or ""  # neither name is ever empty
+    # An empty string can stand for None, because no real name is empty.
+    names = application, caller or "", tenant or ""
     return digest_parts(*(name.encode(errors="surrogatepass") for name in names)).hex()
 
 

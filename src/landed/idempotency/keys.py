@@ -57,7 +57,8 @@ class Key:
 
         It is the same for all callers of a tenant, so never pass a string that a client chose. A retry
         is a call of the same function with equal arguments. A method's ``self`` is not compared.
-        The function is identified by its module and name, so after a move a retry raises ``KeyProblem``.
+        The function is identified by its module and name. If you rename it or move it to another
+        module, a retry raises ``KeyProblem``.
 
         Raises:
             ConfigurationError: ``name`` is not a string, or is blank.

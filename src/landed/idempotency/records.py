@@ -173,7 +173,7 @@ _RESOLVED: Final[dict[str, Any]] = {
 
 @cache
 def _build_statement(template: str, idle_limit: str | None) -> TextualSelect:
-    if idle_limit is None:
+    if idle_limit is None:  # SQLite
         sql = template.format(keys=f"main.{keys.name}", now=":now", is_unlocked=1, settings=1)
     else:
         sql = template.format(
@@ -261,7 +261,7 @@ class KeyClaim:
         self.is_running_elsewhere = False
         """Another request has committed the key, and has not ended yet."""
         self.has_standby = False
-        """``stored_outcome`` must not be reported before its transaction has committed. See ``await_standby``."""
+        """The server has a synchronous standby, so commit before reporting ``stored_outcome``. See ``await_standby``."""
         self._until_s = time.monotonic() + timing.wait_s
         self._pause_s = 0.005
         scope = operation.scope.encode()
@@ -296,7 +296,7 @@ class KeyClaim:
             KeyProblem: The function must not run, and there is no outcome to report.
         """
         self.is_running_elsewhere = False
-        self.may_own = True
+        self.may_own = True  # stays true if the insert raises
         self.is_owned = self._execute(conn, _INSERT)
         self.may_own = self.is_owned
         # After the insert, so that a key which is absent after its deadline stays absent.

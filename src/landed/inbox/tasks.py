@@ -151,7 +151,7 @@ def _sent_us(event: ReceiptRow) -> int | None:
 
 
 def _earliest_delivery_us(event: ReceiptRow, recoveries: Sequence[Recovery]) -> int:
-    """Return the earliest time at which an event could have arrived before."""
+    """Return the earliest time at which an event may have arrived, counting deliveries that a restore lost."""
     times = [event.received_at, event.signed_at or event.received_at]
     if (sent_us := _sent_us(event)) is not None:
         return min(sent_us, *times)
@@ -174,7 +174,8 @@ def load_events(
     how to run the handler with the task's event.
     """
     events: Mapping[UUID, ReceiptRow]
-    recoveries: Sequence[Recovery] = ()  # a claim has its event only if there are none
+    # A claim includes its event's row only if there are no recoveries.
+    recoveries: Sequence[Recovery] = ()
     if all(claim.subject_row for claim in claims):
         claimed_events = (_stored_event(_PICK_COLUMNS(claim.subject_row or ())) for claim in claims)
         events = {event.receipt_id: event for event in claimed_events}

@@ -328,7 +328,8 @@ class RequestRecorder:
     def _check_failover(self, request: httpx.Request, exchange: Exchange) -> None:
         """Raise ``BlockedWriteError`` if another host is involved in what may be a retry of an unknown write.
 
-        The API's own write is blocked only after one to the same path, and not after a log message.
+        A write to the API is blocked only if the other host's unknown write had the same path, so an
+        SDK's telemetry does not block it.
         """
         earlier_writes = list(self._other_host_writes)
         if exchange.is_other_host:
@@ -411,6 +412,7 @@ class RequestRecorder:
             if not is_mistake:  # the next attempt starts again
                 self._postponed_reason = reason
                 if isinstance(previous.outcome, RejectedByApi):
+                    # Make the earlier rejection retryable, because its follow-up was blocked.
                     previous.outcome = NotExecuted(code="blocked_write")
         elif self._postponed_reason:  # a success would hide the write that was blocked
             reason = self._postponed_reason
@@ -433,7 +435,7 @@ class RequestRecorder:
 
 
 class UnrestrictedRecorder(RequestRecorder):
-    """A request ``RequestRecorder`` that allows any number of write requests and records none.
+    """A ``RequestRecorder`` that allows any number of write requests and records none.
 
     Used for functions that look up or cancel an effect at the API (``@effect.lookup`` and
     ``@effect.tombstone``).
@@ -663,7 +665,7 @@ def conclude_attempt(
     is_found = isinstance(return_value, Found)
     return_value = return_value.value if is_found else return_value
     is_chained = error is not None and (error.__cause__ or error.__context__) is not None
-    # At most once with a client that is not recorded: the write may have come before the read.
+    # An unrecorded client may have written before a read failed, so a retry could write twice.
     is_unobserved = has_on_unknown and not (recorder.via or contract.is_same_key_safe)
     may_follow_write = is_unobserved and not sends and contract.ambiguity == "manual"
     read = recorder.last_read

@@ -80,7 +80,8 @@ class EndpointGuard:
             return None
         if self._effect.first_unknown_attempt is None or self._earlier_writes == {digest}:
             return True
-        return False if self._earlier_writes - {digest, None} else None
+        has_different_write = bool(self._earlier_writes - {digest, None})
+        return False if has_different_write else None
 
     def describe(self) -> str | None:
         """Return the recorded write for an operator, such as ``POST /v1/charges/***/capture``.
@@ -92,7 +93,7 @@ class EndpointGuard:
             return None
         request, base_url = self._write
         if not base_url:
-            # The longest name in DNS. A host may come from a stranger, and masking it is not linear.
+            # Truncate an untrusted host to DNS's limit, because redaction is slow on long text.
             return f"{request.method} {request.url.host[:253]}"
         parts = _relative_path(request, base_url).split("/")
         path = "/".join(part if _WORD.fullmatch(part) else HIDDEN for part in parts)

@@ -40,7 +40,10 @@ from landed.worker.runtime import Runtime
 
 _LOG: Final = logging.getLogger("landed")
 _WAIT_SHARE: Final = 0.1
-"""A request through ``api`` times out just after its function, so a call waits briefly for such threads."""
+"""The fraction of its timeout for which a call waits for timed-out threads to end.
+
+They usually end soon, because a request through ``api`` times out just after its function.
+"""
 
 
 def client_for(function: FunctionSpec, recorder: RequestRecorder) -> ApiClient | SyncApiClient:

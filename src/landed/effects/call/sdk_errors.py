@@ -1,7 +1,7 @@
 """Reads the exceptions and return values of clients that Landed does not record.
 
 Only the application can declare that such a client executed nothing. What Landed recognizes here
-can only make an outcome unknown. The exception is smtplib, whose meaning ``Smtp()`` declares.
+can only make an outcome unknown. Only smtplib's errors can prove more, and only under ``Smtp()``.
 """
 
 from __future__ import annotations

@@ -135,7 +135,8 @@ class EffectSituation(Struct, frozen=True, kw_only=True):
 
 
 # The columns follow _COLUMNS. A cell is a state, `=` (stay), `x` (not allowed), `late`, `.` (cannot
-# occur), or `state?condition:otherwise`. The conditions are defined in `_is_condition_met`.
+# occur), or `state?condition:otherwise`. For example, `sending?may_resend:x` means "move to sending if
+# may_resend holds, and otherwise reject the trigger". `_is_condition_met` defines the conditions.
 _COLUMNS: Final = ("pending", "retry", "sending", "accepted", "unknown", "parked", "terminal")
 TABLE: Final = MappingProxyType(
     {
@@ -145,7 +146,10 @@ TABLE: Final = MappingProxyType(
         EffectTrigger.NOT_SENT: ". late retry?no_unknown_attempt:unknown late late late late",
         EffectTrigger.SUCCESS: ". late confirmed confirmed confirmed confirmed late",
         EffectTrigger.ACCEPTED: ". late accepted = accepted accepted late",
-        EffectTrigger.REJECTED: ". late rejected?covers_all_attempts:unknown rejected rejected?covers_all_attempts:= late late",
+        EffectTrigger.REJECTED: (
+            ". late rejected?covers_all_attempts:unknown rejected"
+            " rejected?covers_all_attempts:= late late"
+        ),
         EffectTrigger.FENCED: ". late fenced?key_first:unknown fenced?key_first:= fenced?key_first:= late late",
         EffectTrigger.NOT_EXECUTED: ". late retry?no_unknown_attempt:unknown late late late late",
         EffectTrigger.AMBIGUOUS: ". late unknown late = late late",
@@ -181,8 +185,8 @@ TABLE: Final = MappingProxyType(
 def decide(trigger: EffectTrigger, situation: EffectSituation) -> EffectTransition:
     """Look up an effect's next state, given an event such as a successful response.
 
-    Nothing is written. An effect with an unknown outcome finishes only through evidence or an
-    operator's decision.
+    Nothing is written. An effect with an unknown outcome finishes only through evidence, through
+    an operator's decision, or by being given up.
     """
     column = "terminal" if situation.state in TERMINAL else situation.state.value
     cell = TABLE[trigger].split()[_COLUMNS.index(column)]

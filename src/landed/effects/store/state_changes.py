@@ -249,7 +249,7 @@ def _done_task(effect: EffectView, handler: str) -> tasks.NewTask:
 
 
 def _hold_rejection(db: AppConnection, effect: EffectView, status: str) -> None:
-    """Open the incident for an unexpected rejection, which also keeps it from retention."""
+    """Open the incident for an unexpected rejection. While it is open, retention keeps the effect."""
     ordering.hold_later_done_tasks(db, effect)
     kind = EffectState.REJECTED.value
     note = f"{effect.api} rejected the effect with the unexpected status {status}"
@@ -553,7 +553,7 @@ def cancel_unsent(
     done_handlers: tuple[str, ...] | None,
     **values: object,
 ) -> bool:
-    """Cancel an effect that is known not to have been executed, and return whether it was.
+    """Cancel an effect that is known not to have been executed. Return whether it was cancelled.
 
     Its ``done`` functions are called, unless ``done_handlers`` is ``None``.
     """
@@ -634,7 +634,8 @@ def report_contradiction(db: AppConnection, effect: EffectView, evidence: str) -
     """
     _set_contradicted(db, effect)
     if effect.is_held:  # neither Retry nor Accept is right now, so `done` receives None
-        end_hold(db, effect, EffectReason.GIVEN_UP, ())
+        # An empty tuple still calls the subscribed `done` functions. None would call none.
+        end_hold(db, effect, EffectReason.GIVEN_UP, done_handlers=())
     note = f"the stored state is {effect.state.value}, but {evidence}"
     open_incident(db, effect, EffectReason.CONTRADICTION.value, note)
 
@@ -724,7 +725,7 @@ def reschedule(
 ) -> bool:
     """Set the time of the next attempt. Return ``False`` if the effect is not waiting for one.
 
-    ``lost_due_us`` is the time that the same call may have set, in a transaction that a restore lost.
+    If a restore may have lost an earlier run of this call, ``lost_due_us`` is the due time that run set.
     """
     effect = _lock_by_key(db, api, name, key, tenant)
     if effect is None or effect.state not in _WAITING_STATES:

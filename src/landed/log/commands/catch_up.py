@@ -226,6 +226,7 @@ async def _fold_to_end(
     while True:
         base = view.version
         try:
+            # Equal to ReadFilters(from_version=base + 1), but faster.
             filters = _tuple_new(ReadFilters, (base + 1, *_NO_MORE_FILTERS))
             page = await reader.page(_tuple_new(Read, (view.key, filters)))
         except AggregateMissingError:

@@ -1,4 +1,4 @@
-"""The rounds of work that are in progress in this process, from which probes detect a stall."""
+"""Tracks this process's unfinished rounds, so that probes detect a stall. A round is one iteration of a loop."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ _ROUND: Final[ContextVar[_Round | None]] = ContextVar("landed_round", default=No
 @contextmanager
 def excluding_from_round() -> Iterator[None]:
     """Exclude the block from the current round, because it calls application code with its own timeout."""
-    current = _ROUND.get() or _Round("", lambda: False, 0.0)
+    current = _ROUND.get() or _Round("", lambda: False, 0.0)  # outside a round, use a dummy
     current.started_s = math.inf
     try:
         yield

@@ -1,6 +1,7 @@
 """Enqueues the ticks of cron jobs.
 
-Every worker does this, without a leader. A tick is the job's key, so it is enqueued once.
+Every worker does this, without a leader. A tick is one scheduled time. It serves as the job's key,
+so each tick is enqueued once.
 """
 
 from __future__ import annotations

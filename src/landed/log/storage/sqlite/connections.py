@@ -73,7 +73,10 @@ def _open_wal(db: sqlite3.Connection, path: Path) -> None:
 
 
 class ConnectionPool(OwnedByProcess):
-    """The connections to one file, which are opened on demand. Use it within a gate of ``POOLS``."""
+    """The connections to one file, which are opened on demand.
+
+    Use them inside ``POOLS.read_gate`` or ``POOLS.write_gate``, so that a fork waits.
+    """
 
     def __init__(self, path: Path) -> None:
         self._path = path
