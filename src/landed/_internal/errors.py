@@ -45,7 +45,7 @@ class RetryAction(Enum):
 class LandedError(Exception):
     """Base class for all errors raised by Landed."""
 
-    outcome: ClassVar[Outcome] = Outcome.NOT_SENT
+    outcome: Outcome = Outcome.NOT_SENT
     retry_action: ClassVar[RetryAction] = RetryAction.GIVE_UP
     served_by: str | None = None
     """Address of the node that responded, if any."""
@@ -131,6 +131,8 @@ class StorageError(LandedError):
     def __init__(self, message: str, *, is_outcome_known: bool = True) -> None:
         super().__init__(message)
         self.is_outcome_known = is_outcome_known
+        if not is_outcome_known:
+            self.outcome = Outcome.UNKNOWN
 
 
 class StorageRejectedError(StorageError):
@@ -141,8 +143,8 @@ class StorageRejectedError(StorageError):
 class StorageInUseError(StorageError):
     """The SQLite file is already open in another process.
 
-    A device queue has one owner. Processes share an event log, except with 0.2.0rc1 or earlier, and
-    during ``landed log copy`` and ``landed log restored``.
+    A device queue has one owner. Processes share an event log, except during ``landed log copy`` and
+    ``landed log restored``, or if one of them runs an older release that locks the whole file.
     """
 
 

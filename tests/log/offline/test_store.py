@@ -277,6 +277,7 @@ def test_a_save_fails_if_the_queues_files_were_removed(tmp_path):
         with pytest.raises(StorageError, match="removed, renamed or replaced") as raised:
             queue.enqueue(NOTES, 1, b"in doubt")
         assert not raised.value.is_outcome_known
+        assert raised.value.outcome.value == "unknown"
     with DeviceQueue.open(path) as queue:
         assert queue.pending()[0][1].value == b"kept"
 
