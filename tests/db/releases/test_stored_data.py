@@ -18,6 +18,9 @@ from sqlalchemy.orm import sessionmaker
 
 from landed import ConfigurationError, Key, KeyEndedError, Landed, Rejected
 from landed.aggregates import Store
+from landed.db import switchovers
+from landed.db.types import use_main_schema
+from landed.inbox.catch_up import confirm_list
 from landed.log import DeviceQueue
 from landed.testing import settle
 from tests.db.releases.v0_1_0.cards import Card, Cards, evolve
@@ -30,6 +33,7 @@ from tests.support.internals import run
 pytestmark = pytest.mark.slow
 
 RELEASES = {path.parent.name: path for path in sorted(Path(__file__).parent.glob("v*/data"))}
+SINCE_0_2_0 = [name for name in RELEASES if name != "v0_1_0"]
 ORDERS = ("old", "recent", "waiting")
 """Work of every kind that is past its retention period, finished, and not started."""
 
@@ -194,7 +198,7 @@ async def test_the_event_log_and_a_devices_queue_continue(databases, release, tm
     assert projected == events
 
 
-@pytest.mark.parametrize("release", [name for name in RELEASES if name != "v0_1_0"])
+@pytest.mark.parametrize("release", SINCE_0_2_0)
 async def test_the_recorded_names_still_stop_a_renamed_application(databases, release):
     engine = create_engine(upgrade(databases, release, "cards"), poolclass=NullPool)
     landed = Landed("vouchers", sessionmaker(engine))
@@ -205,3 +209,26 @@ async def test_the_recorded_names_still_stop_a_renamed_application(databases, re
             await store.load(cards["gift"])
     finally:
         await landed.close()
+
+
+@pytest.mark.parametrize("release", SINCE_0_2_0)
+@pytest.mark.parametrize("databases", ["sqlite"], indirect=True)
+def test_a_switchover_and_a_confirmed_catch_up_are_still_recognized(databases, release):
+    url = databases.create()
+    for name in ("shop.plain.sqlite.sql", "metadata.sql"):
+        databases.execute(url, (RELEASES[release] / name).read_text("utf-8"))
+    assert run(["migrate", "--database", url]) == 0
+    databases.execute(url, "UPDATE landed_lineage SET is_paused = true")
+    before = databases.dump(url)
+
+    with create_engine(url, poolclass=NullPool).begin() as conn:
+        use_main_schema(conn.dialect)
+        announcement = switchovers.read_announcement(conn)
+        (promotion,) = switchovers.read_promotions(conn, now_us=3_000_000)
+        confirm_list(conn, "stripe")
+
+    assert announcement.covers("0000000B", now_us=122_000_000)
+    assert not announcement.covers("0000000B", now_us=123_000_000)
+    assert (promotion.old_timeline, promotion.marks) == ("00000009", 7)
+    assert (promotion.lost_from, promotion.copied_until) == (1_000_000, 2_000_000)
+    assert databases.dump(url) == before  # the source was already confirmed

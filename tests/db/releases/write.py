@@ -15,8 +15,12 @@ from datetime import timedelta
 from pathlib import Path
 
 import httpx
+from sqlalchemy import NullPool, create_engine
 
 from landed import Rejected, __version__
+from landed.db import switchovers
+from landed.db.types import use_main_schema
+from landed.inbox.catch_up import confirm_list
 from landed.log import DeviceQueue
 from landed.testing import settle
 from tests.db.releases.v0_1_0.cards import Added, Cards
@@ -172,12 +176,36 @@ def fill_queue(app: Cards, path: Path) -> None:
         queue.add("till", Added(3))
 
 
+# --- Records that the applications do not reach
+
+
+def write_metadata(databases: Databases) -> None:
+    """Write the rows that a switchover and ``catch-up --own-account`` add, as SQL for SQLite."""
+    url = databases.create()
+    assert run(["migrate", "--database", url]) == 0
+    before = databases.dump(url)
+    announcement = switchovers.Announcement(
+        timeline="0000000A", paused_at=3_000_000, expires_at=123_000_000, is_ready=True
+    )
+    promotion = switchovers.Promotion(
+        old_timeline="00000009", marks=7, lost_from=1_000_000, copied_until=2_000_000
+    )
+    with create_engine(url, poolclass=NullPool).begin() as conn:
+        use_main_schema(conn.dialect)
+        switchovers.add_promotion(conn, promotion, now_us=2_000_000)
+        switchovers.store_announcement(conn, announcement)
+        confirm_list(conn, "stripe")
+    added = "".join(f"{row}\n" for row in databases.dump(url) if row not in before)
+    (DATA / "metadata.sql").write_text(added, encoding="utf-8")
+
+
 def main() -> None:
     if DATA.exists():
         sys.exit(f"{DATA} exists. Delete it only if Landed {__version__} has not been released.")
     DATA.mkdir(parents=True)
     with tempfile.TemporaryDirectory() as folder, postgres.cluster() as cluster:
         both = (Databases(Path(folder), None), Databases(Path(folder), cluster))
+        write_metadata(both[0])
         for databases in both:
             asyncio.run(write_cards(databases))
             write_shop(databases, "plain")
