@@ -142,6 +142,7 @@ async def drained(db: AppDb, worker: Any) -> None:
     signal = worker._worker_run.dispatcher
     await until(lambda: scalar(db, "SELECT count(*) FROM landed.landed_tasks") == 0)
     await until(lambda: not any(getattr(loop, "held", None) for loop in worker.loops))
+    await asyncio.sleep(0)  # a runner wakes the dispatcher one loop iteration after its last task
     await until(lambda: signal._timer is None and signal.next._waiters)
 
 
