@@ -14,8 +14,8 @@ import inspect
 import logging
 import math
 import os
+from collections import defaultdict
 from collections.abc import Coroutine, Generator, Iterator
-from hashlib import sha256
 from typing import Any
 
 import pytest
@@ -48,10 +48,13 @@ share_compiled_statements()
 
 os.environ["LANDED_DEV_TOKEN"] = "development"  # instead of a file in the home directory
 
+# These folders need more than `make setup` installs. Each has a make target that names it.
 collect_ignore = [
-    "project/site",  # needs the built site, so `make docs` names it
-    "system/deployment",  # `make test-deployment` names it
-    "system/upgrade",  # `make test-upgrade` names it
+    "project/site",
+    "system/brokers",
+    "system/browser",
+    "system/deployment",
+    "system/upgrade",
 ]
 
 # With the default thresholds, garbage collection took 7% of the tests' time.
@@ -107,78 +110,21 @@ def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> bool | None:
     return True
 
 
-SLOW_FOLDERS = (
-    "tests/ops/restores/",
-    "tests/system/applications/",
-    "tests/system/brokers/",
-    "tests/system/browser/",
-    "tests/system/hostile_input/",
-    "tests/system/log/",
-)
-"""The expensive suites. CI runs them after ``make test``, which must fit in five minutes.
-
-An expensive test in another folder is marked ``slow`` in its file.
-"""
-SLOW_ON_POSTGRES = (
-    "tests/aggregates/test_projections.py",
-    "tests/aggregates/test_renames.py",
-    "tests/dashboard/test_activity.py",
-    "tests/effects/generated/",
-    "tests/effects/test_outcome_escalation.py",
-    "tests/effects/test_reconciler.py",
-    "tests/effects/test_refused_repeats.py",
-    "tests/inbox/test_broker.py",
-    "tests/inbox/test_default_order.py",
-    "tests/inbox/test_handlers.py",
-    "tests/inbox/test_sources.py",
-    "tests/ops/test_interrupted_replays.py",
-    "tests/ops/test_replays.py",
-    "tests/ops/test_unknown_requests.py",
-    "tests/ops/test_unseen_members.py",
-    "tests/outbox/test_publisher.py",
-    "tests/simulation/test_model.py",
-    "tests/system/end_to_end/",
-    "tests/test_app.py",
-    "tests/worker/test_arguments.py",
-    "tests/worker/test_around.py",
-    "tests/worker/test_batches.py",
-    "tests/worker/test_debounce_and_later_many.py",
-    "tests/worker/test_job_identity.py",
-    "tests/worker/test_long_tasks.py",
-    "tests/worker/test_overdue_threads.py",
-    "tests/worker/test_non_atomic.py",
-    "tests/worker/test_schedules.py",
-    "tests/worker/test_shutdown.py",
-)
-"""``make test`` runs these on SQLite only, and ``make test-slow`` on PostgreSQL."""
-
-
-@pytest.hookimpl(tryfirst=True)
+@pytest.hookimpl(tryfirst=True)  # before -m selects tests
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Apply the ``slow`` and ``postgres`` markers before ``-m`` selects tests."""
+    """Of a test that runs on PostgreSQL, leave only its first case there in ``make test``."""
+    cases_by_test = defaultdict(list)
     for item in items:
-        if item.nodeid.startswith(SLOW_FOLDERS):
-            item.add_marker("slow")
-        _, _, parameters = item.name.partition("[")
+        test, _, parameters = item.nodeid.partition("[")
         if "postgres_cluster" in getattr(item, "fixturenames", ()) or "postgres" in parameters:
             item.add_marker("postgres")
-            if item.nodeid.startswith(SLOW_ON_POSTGRES):
-                item.add_marker("slow")
-    _mark_repetitions(items)
-
-
-def _mark_repetitions(items: list[pytest.Item]) -> None:
-    """Leave one case of each database test in ``make test``. A hash chooses it, so that the cases vary."""
-    functions = set()
-    for item in sorted(items, key=lambda item: sha256(item.nodeid.encode()).digest()):
-        markers = {marker.name for marker in item.iter_markers()}
-        has_database = "postgres" in markers or "app_db" in getattr(item, "fixturenames", ())
-        if has_database and markers.isdisjoint(("slow", "long")):
-            function = item.nodeid.partition("[")[0]
-            if function in functions:
-                item.add_marker("slow")
-                item.add_marker("all_versions")
-            functions.add(function)
+        if not (item.get_closest_marker("slow") or item.get_closest_marker("long")):
+            cases_by_test[test].append(item)
+    for cases in cases_by_test.values():
+        if first := next((case for case in cases if case.get_closest_marker("postgres")), None):
+            for case in cases:
+                if case is not first:
+                    case.add_marker("slow")
 
 
 def pytest_collection_finish() -> None:

@@ -13,7 +13,6 @@ from pydantic import BaseModel
 from sqlalchemy import create_engine
 from sqlalchemy.ext.asyncio import AsyncSession, async_scoped_session
 from sqlalchemy.orm import Session, scoped_session, sessionmaker
-from twilio.request_validator import RequestValidator
 
 from landed import ConfigurationError, Landed, ReceivedEvent, Tenants
 from landed.inbox import ProviderEvent
@@ -352,8 +351,11 @@ async def test_shopify_webhooks_with_one_id_but_different_topics_are_each_handle
     assert event.query == {"store": "a b"}
 
 
+@pytest.mark.slow
 @on_sqlite
 async def test_twilio_signature_verification_agrees_with_the_twilio_sdk(app_db):
+    from twilio.request_validator import RequestValidator
+
     url, sdk = "https://shop.example/in", RequestValidator(SECRET)
     shop = Shop(app_db, Twilio(SECRET, url=url))
     shop.on("message.delivered", "stream", text=lambda event: event.query.get("order", "-"))

@@ -21,6 +21,8 @@ from tests.support.payments import StripeEvents
 from tests.support.sample_app import SECRET, note, notes
 from tests.support.sdk_clients import serve
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def stripe(monkeypatch):

@@ -11,6 +11,8 @@ from landed.effects import Contract, Fence
 from tests.ops.restores.shop import Shop, command
 from tests.ops.restores.test_restore import ON_SQLITE
 
+pytestmark = pytest.mark.slow
+
 
 @ON_SQLITE
 @pytest.mark.parametrize("call", ["later", "now"])

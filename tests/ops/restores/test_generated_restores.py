@@ -12,6 +12,8 @@ from landed.testing import invariants
 from tests.ops.restores.shop import Shop, command, now, orders
 from tests.support.internals import tables
 
+pytestmark = pytest.mark.slow
+
 QUEUES = [(), ("handle",), ("effect",), ("effect", "reconcile")]
 
 

@@ -24,6 +24,8 @@ from tests.ops.restores.shop import SECRET, Shop, command, listed_incidents, now
 from tests.support.internals import RetryTransactionError, run, tables
 from tests.support.pages import Page
 
+pytestmark = pytest.mark.slow
+
 ON_SQLITE = pytest.mark.parametrize("database", ["sqlite"], indirect=True)
 WEBHOOK_SECRET = "whsec_MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY="
 ON_POSTGRES = pytest.mark.parametrize("database", ["postgres"], indirect=True)

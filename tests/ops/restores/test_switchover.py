@@ -17,6 +17,8 @@ from tests.ops.restores.shop import Database, Shop, command, listed_incidents
 from tests.ops.restores.test_physical_copies import DENIED, Servers
 from tests.system.deployment.servers import wait_for
 
+pytestmark = pytest.mark.slow
+
 EFFECTS = 5
 """The calls that follow from one sale."""
 

@@ -20,6 +20,8 @@ import pytest
 from tests.support import forked
 from tests.system.applications.charge_servers import FRAMEWORKS, TABLES
 
+pytestmark = pytest.mark.slow
+
 PATIENCE_S = 60
 
 

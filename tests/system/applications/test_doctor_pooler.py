@@ -10,6 +10,8 @@ from landed import Landed
 from landed.cli.app import run
 from tests.system.log.test_postgres_pooler import pooler
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.parametrize("setup", ["shared pool", "own pool", "no pooler"])
 def test_doctor_asks_for_a_second_pool_only_if_keys_share_that_of_the_requests(

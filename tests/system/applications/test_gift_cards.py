@@ -23,6 +23,8 @@ from tests.aggregates.shop import Card, evolve_card, issue
 from tests.support.log_server import ServerProcess
 from tests.support.logs_on_postgres import LogDatabase
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(params=["memory", "sqlite", "postgres", "celeriant"])
 def gift_cards(

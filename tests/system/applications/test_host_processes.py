@@ -23,6 +23,8 @@ from landed import Landed
 from landed.flask import init_app
 from tests.system.deployment.servers import Machine, wait_for
 
+pytestmark = pytest.mark.slow
+
 ROOT = Path(__file__).parents[3]
 SHOP = "tests.system.applications.hosted_shop"
 

@@ -24,6 +24,8 @@ from tests.support.async_drivers import async_url
 from tests.support.sample_app import until
 from tests.system.log.test_postgres_pooler import PGBOUNCER, pooler
 
+pytestmark = pytest.mark.slow
+
 DURATION_S = 22
 """Longer than a takeover, the deadline of a statement, and the forced exit after the short grace period."""
 

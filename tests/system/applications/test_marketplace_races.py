@@ -17,6 +17,8 @@ from tests.support.databases import AppDb
 from tests.support.marketplace import Providers, place_order, release, working
 from tests.support.sample_app import until
 
+pytestmark = pytest.mark.slow
+
 IS_BLOCKING = text(
     "SELECT count(*) FROM pg_locks WHERE NOT granted AND pg_backend_pid() = ANY (pg_blocking_pids(pid))"
 )

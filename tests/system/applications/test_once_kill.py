@@ -20,6 +20,8 @@ from tests.support.async_drivers import ASYNC_DRIVERS, async_url
 from tests.support.sqlite import wal_url
 from tests.system.applications.once_servers import Base, Order
 
+pytestmark = pytest.mark.slow
+
 COPIES = 3
 ATTEMPTS_MAX = 100
 AT_ONCE = 8

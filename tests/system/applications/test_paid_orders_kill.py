@@ -13,6 +13,8 @@ import pytest
 from landed.providers import Stripe
 from tests.system.applications.dying_app import client, dying, outside
 
+pytestmark = pytest.mark.slow
+
 SECRET = "whsec_of_a_shop_that_dies"
 PATIENCE_S = 200
 LIFE_S = 0.5

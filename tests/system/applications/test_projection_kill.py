@@ -21,7 +21,7 @@ from tests.support import forked
 from tests.support.sqlite import wal_url
 from tests.system.applications.projected_purses import create, lines, transfer
 
-pytestmark = pytest.mark.real_loop
+pytestmark = [pytest.mark.slow, pytest.mark.real_loop]
 APP = "tests.system.applications.projected_purses:from_environment"
 WORKER = ("worker", APP)
 REBUILD = ("projection", "rebuild", "statement", "--app", APP, "--yes")

@@ -28,6 +28,8 @@ from tests.aggregates import shop
 from tests.support import forked
 from tests.system.applications.shop_replica import COMMANDS, Fate, Request
 
+pytestmark = pytest.mark.slow
+
 STEPS = 500
 KINDS: dict[str, tuple[Any, Any]] = {
     "card": (shop.Card(), shop.evolve_card),

@@ -16,6 +16,8 @@ import pytest
 
 from tests.support.pages import ROOT, shows
 
+pytestmark = pytest.mark.slow
+
 SHORTER_WAITS = {"_s = 15.0": "_s = 0.1", "_s = 3.3": "_s = 0.0", "86_400 + 10": "86_400 + 3"}
 
 

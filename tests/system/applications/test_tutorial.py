@@ -16,6 +16,8 @@ import pytest
 
 from tests.support.pages import shows
 
+pytestmark = pytest.mark.slow
+
 ROOT = Path(__file__).parents[3]
 
 

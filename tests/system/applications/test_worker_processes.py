@@ -22,6 +22,8 @@ from tests.support import forked
 from tests.system.applications import supervised_shop
 from tests.system.deployment.servers import WITHIN_S, wait_for
 
+pytestmark = pytest.mark.slow
+
 WORKER = ("-m", "landed", "worker", "shop:landed")
 SHOP = f"""
 from {supervised_shop.__name__} import from_environment

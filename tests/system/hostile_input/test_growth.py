@@ -32,6 +32,8 @@ from tests.log.client.node import key
 from tests.support import forked, growth
 from tests.support.growth import assert_linear, assert_linear_in_headers, colliding_id, repeat
 
+pytestmark = pytest.mark.slow
+
 PROVIDERS = {
     kind.__name__: kind
     for kind in (getattr(providers, name) for name in providers.__all__)

@@ -19,6 +19,8 @@ from landed.idempotency.requests import FORM_TYPES
 from landed.providers.brokers import create_reader
 from tests.support.regexes import ANCHORED, calls_in, find_slow_input
 
+pytestmark = pytest.mark.slow
+
 ROOT = Path(landed.__file__).parent
 SOURCES = {one.relative_to(ROOT).as_posix(): one.read_text("utf-8") for one in ROOT.rglob("*.py")}
 IMPORTS_RE = re.compile(r"\b(import|from) re(gex)?\b")

@@ -13,6 +13,8 @@ from demo.__main__ import main
 from tests.support.log_server import ServerProcess
 from tests.system.log.accounts_process import CLIENT_ID, Fleet, Process, replica
 
+pytestmark = pytest.mark.slow
+
 LAYOUTS = [
     pytest.param(("sqlite", "memory"), marks=pytest.mark.long),
     ("sqlite", "postgres"),

@@ -13,6 +13,8 @@ import pytest
 from tests.support.postgres import Cluster
 from tests.system.log.accounts_process import Fleet, Process
 
+pytestmark = pytest.mark.slow
+
 TERMINATE_SESSIONS = (
     "SELECT pg_terminate_backend(pid) FROM pg_stat_activity"
     " WHERE datname = '{}' AND pid <> pg_backend_pid()"

@@ -25,6 +25,8 @@ from tests.log.storage.sqlite.logfile import raw
 from tests.support import forked
 from tests.support.logs_on_postgres import LogDatabase, connect_directly
 
+pytestmark = pytest.mark.slow
+
 CLIENTS = (A, B, C)
 KEYS = [key(n) for n in range(1, 61)]
 LONG, TRIMMED, DELETED, RECREATED, CONTINUED, SHARED = KEYS[:6]

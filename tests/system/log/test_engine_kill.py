@@ -18,6 +18,8 @@ from tests.support import forked
 from tests.support.log_file_audit import audit
 from tests.system.log import engine_child as child
 
+pytestmark = pytest.mark.slow
+
 ROOT = Path(__file__).parents[3]
 
 

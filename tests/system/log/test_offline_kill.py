@@ -21,6 +21,8 @@ from tests.support import forked
 from tests.support.log_file_audit import audit
 from tests.support.log_server import ServerProcess
 
+pytestmark = pytest.mark.slow
+
 ROOT = Path(__file__).parents[3]
 
 

@@ -43,6 +43,8 @@ from tests.support.commit_gate import PostgresGate
 from tests.support.faulty_proxy import FaultyProxy, Link
 from tests.support.logs_on_postgres import LogDatabase, connect_directly, dsn
 
+pytestmark = pytest.mark.slow
+
 A = write(key()).client_id
 
 

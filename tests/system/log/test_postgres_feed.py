@@ -23,6 +23,8 @@ from tests.support.commit_gate import PostgresGate
 from tests.support.logs_on_postgres import LogDatabase, connect_directly, dsn
 from tests.support.postgres import Cluster, cluster
 
+pytestmark = pytest.mark.slow
+
 LIMITS = replace(Limits(), commit_wait_s=90.0, feed_poll_s=0.01)
 
 

@@ -13,6 +13,8 @@ from tests.support.logs_on_postgres import LogDatabase, connect_directly
 from tests.system.log import engine_child as child
 from tests.system.log.test_engine_kill import Progress, load_and_kill
 
+pytestmark = pytest.mark.slow
+
 _HALF = 2**63
 _ENTRIES = (
     "SELECT h.key, e.client, e.kind, e.generation, e.version, e.body FROM landed.landed_log_entries AS e "

@@ -41,6 +41,8 @@ from tests.support.logs_on_postgres import LogDatabase, dsn
 from tests.support.postgres import NOBODY
 from tests.worker.test_dispatcher import App
 
+pytestmark = pytest.mark.slow
+
 PGBOUNCER = shutil.which("pgbouncer") or shutil.which("pgbouncer", path="/usr/sbin")
 
 

@@ -20,6 +20,8 @@ from tests.log.projections.test_interface import CLIENT, bind, step
 from tests.support.logs_on_postgres import LogDatabase, connect_directly
 from tests.system.log.test_postgres_faults import opened, query_server, role
 
+pytestmark = pytest.mark.slow
+
 JIT_ABOVE_COST = 100_000
 """The default value of ``jit_above_cost``."""
 

@@ -23,6 +23,8 @@ from tests.support.logs_on_postgres import LogDatabase, connect_directly, dsn
 from tests.support.process_output import next_line
 from tests.system.log.postgres_writers import key
 
+pytestmark = pytest.mark.slow
+
 PROCESSES = 3
 Responses = list[list[Any]]
 

@@ -15,6 +15,8 @@ from tests.log.projections.test_interface import CLIENT, bind, load_view, step
 from tests.support.logs_on_postgres import LogDatabase
 from tests.system.log.test_postgres_pooler import PGBOUNCER, pooler
 
+pytestmark = pytest.mark.slow
+
 ROLE = "pooled_states"
 
 

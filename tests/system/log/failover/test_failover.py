@@ -38,6 +38,8 @@ from tests.system.log.failover.deployment import (
 from tests.system.log.failover.recorder import Recorder, add_summary
 from tests.system.log.failover.servers import Pair, server_directory
 
+pytestmark = pytest.mark.slow
+
 SUCCESSES_PER_STEP = 12
 
 
