@@ -15,9 +15,10 @@ PROGRESS := { while read -r verb name _; do case "$$verb $$name" in \
 export PYTHONDONTWRITEBYTECODE :=
 # Four workers suit two cores, because a test spends half of its time waiting for a process, a disk or a network.
 WORKERS ?= 4
+PYTEST := $(BIN)/python -m pytest -n $(WORKERS) --dist worksteal -q
 
 .DEFAULT_GOAL := help
-.PHONY: help setup demo test test-slow test-deployment test-upgrade test-ordinary test-cluster test-hosting test-brokers test-debian-postgres dist test-dist test-versions test-release long explore conform check bench sizing clean pins
+.PHONY: help setup setup-ci demo test test-main test-slow test-deployment test-upgrade test-ordinary test-cluster test-hosting test-brokers test-debian-postgres dist test-dist test-versions test-release long explore conform check bench sizing clean pins
 
 help: ## Print this list
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z-]+):.*## (.*)/  make \1\t\2/' | expand -t 30
@@ -48,26 +49,31 @@ $(VENV)/.dev: pyproject.toml constraints.txt | $(VENV)/.created
 	@set -o pipefail; $(PIP_INSTALL) --no-compile -e '.[all]' --group dev | $(PROGRESS)
 	@touch $(VENV)/.demo $@
 
-setup: $(VENV)/.dev ## Create .venv with the development dependencies
+setup: $(VENV)/.dev ## Create .venv with what `make test` needs
+
+setup-ci: $(VENV)/.slow $(VENV)/.hosting $(VENV)/.release $(VENV)/.docs ## Install what all of CI's targets need
 
 demo: $(VENV)/.demo ## Start the demo and print its URL (no services needed)
 	@echo "Starting the demo. Stop it with Ctrl-C."
 	@$(BIN)/python -m demo
 
 test: setup ## The checks and the main test suite, in under five minutes
-	@# Compile the tests once, while the checks run. Otherwise every pytest worker would compile them.
-	@$(BIN)/python -m pytest --collect-only -qq > /dev/null 2>&1 & $(MAKE) --no-print-directory check; \
-	checked=$$?; wait; exit $$checked
-	$(BIN)/python -m pytest -n $(WORKERS) --dist worksteal -q -m 'not long and not slow'
+	@$(MAKE) --no-print-directory --jobs 2 check test-main
 
-$(VENV)/.sdks: $(VENV)/.dev
-	$(INSTALL) --no-compile --group sdks
+test-main: setup ## The main test suite, without the checks
+	@# Compile the tests once. Otherwise every pytest worker would compile them.
+	@$(BIN)/python -m pytest --collect-only -qq > /dev/null 2>&1 || true
+	$(PYTEST) -m 'not long and not slow'
+
+$(VENV)/.slow: $(VENV)/.dev
+	$(INSTALL) --no-compile --group slow
 	$(INSTALL) --no-compile --no-deps --upgrade --target $(VENV)/paddle --group paddle
 	@rm -rf $(VENV)/paddle/tests $(VENV)/paddle/examples
 	@touch $@
 
-test-slow: $(VENV)/.sdks ## The expensive suites: browsers, killed processes, simulations, conformance
-	$(BIN)/python -m pytest -n $(WORKERS) --dist worksteal -q -m 'slow and not long'
+test-slow: $(VENV)/.slow ## The tests that the main suite leaves out, and those in browsers
+	$(PYTEST) -m 'slow and not long'
+	$(PYTEST) -m 'not long' tests/system/browser
 
 test-deployment: setup ## A deploy, a failover and a restore under load; needs postgresql and pgbouncer
 	$(BIN)/python -m pytest -n 4 -q -o faulthandler_timeout=850 tests/system/deployment
@@ -86,21 +92,21 @@ test-cluster: $(VENV)/.cluster ## Switchovers and crashes on Patroni; needs post
 	$(BIN)/python -m tests.system.cluster $(ARGS)
 
 $(VENV)/.hosting: $(VENV)/.dev
-	$(INSTALL) --group hosting
+	$(INSTALL) --no-compile --group hosting
 	@touch $@
 
 test-hosting: $(VENV)/.hosting ## Each framework on real servers, drivers and poolers; needs postgresql and pgbouncer; options: ARGS=--help
 	$(BIN)/python -m tests.system.hosting $(ARGS)
 
-test-brokers: setup ## The inbox and the outbox on Kafka, RabbitMQ and NATS; installs the first two
+test-brokers: $(VENV)/.slow ## The inbox and the outbox on Kafka, RabbitMQ and NATS; installs the first two
 	$(BIN)/python -m tests.support.brokers
 	LANDED_TEST_BROKERS=kafka,rabbitmq,nats $(BIN)/python -m pytest -q -m 'not long' tests/system/brokers
 
-test-debian-postgres: setup ## The tests that use PostgreSQL, on the server that the distribution installed
-	LANDED_TEST_POSTGRES=debian $(BIN)/python -m pytest -n $(WORKERS) --dist worksteal -q -m 'postgres and not long'
+test-debian-postgres: $(VENV)/.slow ## The tests that use PostgreSQL, on the server that the distribution installed
+	LANDED_TEST_POSTGRES=debian $(PYTEST) -m 'postgres and not long'
 
 $(VENV)/.release: pyproject.toml constraints.txt | $(VENV)/.created
-	$(INSTALL) --group release
+	$(INSTALL) --no-compile --group release
 	@touch $@
 
 dist: $(VENV)/.release ## Build an sdist and, from it, a wheel in dist/; publishes nothing
@@ -118,8 +124,9 @@ test-versions: $(VENV)/.release ## Test Python 3.11 with the lowest dependencies
 test-release: test-deployment test-upgrade test-ordinary test-cluster test-debian-postgres ## What CI leaves out: four rehearsals, a second PostgreSQL, two more version environments
 	$(MAKE) --no-print-directory test-versions ARGS="--only 3.11-newest --only 3.14-lowest"
 
-long: setup ## The tests with many more seeds, kills and rows
-	LANDED_TEST_LONG=1 $(BIN)/python -m pytest -n $(WORKERS) --dist worksteal -q --timeout 3600 -o faulthandler_timeout=3500
+long: $(VENV)/.slow ## The tests with many more seeds, kills and rows
+	LANDED_TEST_LONG=1 $(PYTEST) --timeout 3600 -o faulthandler_timeout=3500
+	LANDED_TEST_LONG=1 $(PYTEST) --timeout 3600 -o faulthandler_timeout=3500 tests/system/brokers tests/system/browser
 
 explore: setup ## Simulate the event log under faults; options: make explore ARGS=--help
 	$(BIN)/python -m tests.simulation.fleet $(ARGS)
@@ -130,11 +137,11 @@ conform: setup ## Check every storage engine against the log's requirements; opt
 check: setup ## Format, lint, types and the direction of imports
 	$(BIN)/ruff format --check .
 	$(BIN)/ruff check .
-	$(BIN)/mypy
 	$(BIN)/lint-imports --no-cache
+	$(BIN)/mypy
 
-$(VENV)/.docs: $(VENV)/.dev
-	$(INSTALL) --group docs
+$(VENV)/.docs: $(VENV)/.slow
+	$(INSTALL) --no-compile --group docs
 	@touch $@
 
 .PHONY: docs
@@ -157,6 +164,6 @@ sizing: setup ## Measure the tables of docs/operations/sizing.md; options: ARGS=
 clean: ## Remove .venv and all build output
 	rm -rf $(VENV) .landed-demo build dist
 
-pins: setup ## Write the installed versions into constraints.txt
+pins: setup-ci ## Write the installed versions into constraints.txt
 	(echo "# Versions that were tested together: names and versions only. Renew: make pins"; \
 	 $(BIN)/python -m pip freeze --exclude-editable | grep -v '@ ') > constraints.txt

@@ -36,14 +36,20 @@ TESTS = [
     "tests/cli/test_operator_output.py",
     "tests/dashboard/test_api.py",
     "tests/db/test_alembic.py",
-    "tests/django/test_idempotent_views.py",
-    "tests/django/test_project.py",
+    "tests/django/test_idempotent_views.py::test_django_views_give_the_same_responses_as_other_frameworks[postgres]",
+    "tests/django/test_project.py::test_the_django_projects_webhook_job_and_effect_tests_pass[postgres]",
+    "tests/django/test_project.py::test_the_django_projects_webhook_job_and_effect_tests_pass[sqlite-memory]",
+    "tests/django/test_project.py::test_the_django_shop_example_passes_its_own_tests",
     "tests/effects/test_storage.py",
     "tests/effects/test_transport.py",
     "tests/fastapi/test_idempotent_routes.py",
     "tests/fastapi/test_lifecycle.py",
     "tests/flask",
-    "tests/idempotency",
+    "tests/idempotency/test_first_call.py",
+    "tests/idempotency/test_lazy_annotations.py",
+    "tests/idempotency/test_repeatable.py",
+    "tests/idempotency/test_requests.py",
+    "tests/idempotency/test_run.py",
     "tests/internal/test_encryption_keys.py",
     "tests/internal/test_fingerprint.py",
     "tests/internal/test_http_server.py",
@@ -160,14 +166,7 @@ def run_tests(name: str, arguments: list[str]) -> bool:
     errors = ["error::DeprecationWarning", "error::PendingDeprecationWarning"]
     environ = {**os.environ, "PYTHONWARNINGS": ",".join([*errors, *THIRD_PARTY_WARNINGS])}
     environ["PATH"] = os.pathsep.join([str(HOME / name / "bin"), environ["PATH"]])
-    command = [
-        str(HOME / name / "bin" / "python"),
-        "-m",
-        "pytest",
-        "-q",
-        "-m",
-        "(not long and not slow) or all_versions",
-    ]
+    command = [str(HOME / name / "bin" / "python"), "-m", "pytest", "-q", "-m", "not long"]
     command += ["-p", "no:cacheprovider", *(f"-W{text}" for text in THIRD_PARTY_WARNINGS)]
     # The temporary folders are in memory, so not even those of failed tests are kept.
     memory = "/dev/shm" if Path("/dev/shm").is_dir() else None

@@ -13,9 +13,7 @@ HERE = Path(__file__).parent
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    "database", ["sqlite", pytest.param("postgres", marks=pytest.mark.all_versions)]
-)
+@pytest.mark.parametrize("database", ["sqlite", "postgres"])
 def test_django_views_give_the_same_responses_as_other_frameworks(database, request, tmp_path):
     url = wal_url(tmp_path / "shop.db")
     if database == "postgres":

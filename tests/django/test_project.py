@@ -30,7 +30,7 @@ PSYCOPG2 = f"{BASICS} or deadlock or 503"
             "psycopg",
             ["cases_committed.py", "-k", PSYCOPG],
             id="postgres",
-            marks=[pytest.mark.slow, pytest.mark.all_versions],
+            marks=pytest.mark.slow,
         ),
         pytest.param(
             "psycopg2",

@@ -199,8 +199,18 @@ def test_a_hang_of_three_minutes_opens_no_incident_with_the_default_timeout(simu
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("backlog", [8, 300])
-@pytest.mark.parametrize("kind", ["limited", "def", "retried effect"])
+@pytest.mark.parametrize(
+    ("simulate", "kind", "backlog"),
+    [
+        ("postgres", "limited", 300),
+        ("postgres", "def", 8),
+        ("postgres", "retried effect", 8),
+        ("sqlite", "limited", 8),
+        ("sqlite", "def", 300),
+        ("sqlite", "retried effect", 300),
+    ],
+    indirect=["simulate"],
+)
 def test_tenants_whose_calls_hang_stall_only_themselves(simulate, kind, backlog):
     """Their backlog is left alone, and a worker without overdue threads finishes it."""
 

@@ -281,7 +281,6 @@ class Race:
 
 
 @pytest.mark.slow
-@pytest.mark.all_versions
 @pytest.mark.parametrize("seed", range(2))
 async def test_timeouts_pauses_stops_and_lost_connections_race_the_hand_over(
     app_db, monkeypatch, caplog, seed

@@ -1,6 +1,6 @@
 """The providers' signatures against their official SDKs, and the guide's Avro and Protobuf blocks.
 
-``make test-slow`` installs the dependency groups ``sdks`` and ``paddle``.
+``make test-slow`` installs the dependency groups ``slow`` and ``paddle``.
 """
 
 import asyncio

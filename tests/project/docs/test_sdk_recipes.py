@@ -1,6 +1,6 @@
 """Each recipe of the guide to vendor SDKs, with the real SDK against a local server.
 
-``make test-slow`` installs the SDKs, which are the dependency group ``sdks``.
+``make test-slow`` installs the SDKs, which are in the dependency group ``slow``.
 """
 
 from concurrent.futures import ThreadPoolExecutor
@@ -69,7 +69,7 @@ def open_channel(grpc, stack, receive):
 
 async def run_recipe(module, landed, url, stack, receive):
     """Run a recipe's block, and point its SDK to the local server. Return the page."""
-    sdk = pytest.importorskip(module, reason=f"{module} is in the dependency group sdks")
+    sdk = pytest.importorskip(module, reason=f"{module} is in the dependency group slow")
     names = {"Api": Api, "timedelta": timedelta, "API_KEY": "key", "ACCOUNT": "AC1"}
     page = Page("docs/guides/vendor-sdks.md", landed=landed, **names)
     page.placeholders = {f"https://{host}": url for host in (*HOSTS, "api.openai.com")}

@@ -1,4 +1,4 @@
-"""Tests on real brokers. ``make test`` runs them on NATS, and ``make test-brokers`` on all three."""
+"""Tests on real brokers. They use NATS by default, and all three in ``make test-brokers``."""
 
 import os
 import secrets
@@ -15,10 +15,7 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
 
     def applies(item: pytest.Item) -> bool:
         mark = item.get_closest_marker("only_on")
-        if mark is None:
-            return True
-        is_enabled = "LANDED_TEST_BROKERS" in os.environ or not mark.kwargs.get("slow")
-        return is_enabled and item.callspec.params["broker"] in mark.args
+        return mark is None or item.callspec.params["broker"] in mark.args
 
     config.hook.pytest_deselected(items=[item for item in items if not applies(item)])
     items[:] = filter(applies, items)

@@ -413,7 +413,7 @@ async def test_reading_a_rabbitmq_queue_that_has_another_consumer_raises(broker,
             await anext(reader(broker.inbox_url(name)).read("g"))
 
 
-@pytest.mark.only_on("kafka", "rabbitmq", "nats", slow=True)
+@pytest.mark.only_on("kafka", "rabbitmq", "nats")
 async def test_a_broker_readers_memory_stays_bounded_with_a_large_backlog(broker, name):
     """The backlog has 96 MB."""
     async with peer_of(broker) as peer:

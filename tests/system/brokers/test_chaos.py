@@ -187,7 +187,7 @@ async def test_no_message_is_lost_duplicated_or_reordered_by_worker_database_and
     request.node.user_properties.append(("summary", reported))
 
 
-@pytest.mark.only_on("kafka", "rabbitmq", "nats", slow=True)
+@pytest.mark.only_on("kafka", "rabbitmq", "nats")
 @pytest.mark.parametrize(
     ("mutation", "defect"), [("early-ack", "lost"), ("offset-identity", "doubled")]
 )
