@@ -137,7 +137,7 @@ async def test_a_fenced_resend_waits_for_the_outcome_of_the_newer_write(app_db, 
 async def test_the_time_before_the_first_check_does_not_count(app_db):
     """Workers may have been down until then. Checks before an operator's retry do not count either."""
     shop = Shop(app_db)
-    charge = shop.effect()
+    charge = shop.effect(backoff=120)  # on a slow machine, a check could otherwise become due early
     charge.lookup(find_nothing)
     shop.statuses["/charge/7/0"] = 503
     async with shop:
