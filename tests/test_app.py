@@ -152,6 +152,7 @@ store.execute_sync(store.aggregate("card", Card(), evolve_card)["1"], issue, 5, 
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("app_db", ["sqlite", "postgres"], indirect=True)
 def test_an_application_closes_quietly_at_exit(app_db: AppDb, tmp_path: Path) -> None:
     """Python starts no threads then. SQLAlchemy's pool must not write to Landed's logger either."""

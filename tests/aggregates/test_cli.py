@@ -65,6 +65,7 @@ def test_erase_previews_and_deletes_an_aggregate_whose_events_cannot_be_decoded(
     shop.landed.close_sync()
 
 
+@pytest.mark.slow
 @on_postgres
 async def test_erase_finishes_an_erasure_without_a_worker_and_erases_the_copies_of_handlers(
     app_db, cli

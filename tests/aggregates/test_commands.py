@@ -399,6 +399,7 @@ async def test_the_retry_of_a_committed_command_is_not_rejected_after_an_erasure
         assert (problem.code, problem.status) == ("result_unavailable", 500)
 
 
+@pytest.mark.slow
 @DURABLE_LOG
 async def test_an_erasure_leaves_no_id_argument_or_snapshot_in_the_log(log):
     async def count_mentions() -> int:

@@ -45,6 +45,7 @@ class Trails:
         return (await self.store.load(self.trail.at(version))).state.digest
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("snapshot_version", [None, 1])
 @pytest.mark.parametrize("log", ["memory:", "celeriant"])
 async def test_a_state_at_any_version_equals_a_replay_in_any_order_of_loads(log, snapshot_version):
@@ -63,6 +64,7 @@ async def test_a_state_at_any_version_equals_a_replay_in_any_order_of_loads(log,
             assert await trails.at(version) == expected[version]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("events_per_command", [1, 120])
 async def test_two_readers_that_load_each_version_in_turn_apply_each_event_once(events_per_command):
     async with started("memory:") as shop:

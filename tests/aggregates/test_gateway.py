@@ -171,6 +171,7 @@ def test_the_browser_queues_javascript_is_served_gzipped_under_10_kb_and_support
     assert shop.http.get("/service-worker.js").status_code == 404
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("sent", "code"),
     [
@@ -397,6 +398,7 @@ def query_missing_table() -> Exception:
     return raised.value
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_async", [False, True])
 @pytest.mark.parametrize("option", ["key", "check"])
 @pytest.mark.parametrize(
@@ -578,6 +580,7 @@ def test_slow_code_shortens_the_prefix(open_shop, clock, slow, wrap):
     assert calls.count(slow) <= (11 if slow == "evolve" and check else 4)
 
 
+@pytest.mark.slow
 def test_a_device_adapts_its_requests_to_the_commits(open_shop, queue, clock):
     """The checks of the first 100 events are slow, so that a request commits five."""
 
@@ -707,6 +710,7 @@ def test_the_size_limit_applies_after_each_upcast(open_shop, line, times):
     assert peak[0] < 20_000_000
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("member", ["type", "version", "ms"])
 @pytest.mark.parametrize("junk", [[[]] * 200_000, {"a": [[]] * 200_000}], ids=["array", "object"])
 def test_a_malformed_member_is_not_built(shop, member, junk):

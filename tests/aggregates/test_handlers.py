@@ -78,6 +78,7 @@ async def recording(db, *events, **options):
         yield cards
 
 
+@pytest.mark.slow
 @on_sqlite
 async def test_events_written_after_restoring_the_log_from_a_backup_are_handled(app_db, tmp_path):
     log, backup = f"{app_db.url}-log", f"sqlite:///{tmp_path}/backup"
@@ -143,6 +144,7 @@ async def test_the_last_events_of_an_erased_aggregate_reach_their_handlers(app_d
         assert app_db.find_violations() == []
 
 
+@pytest.mark.slow
 async def test_an_erasure_survives_the_crash_of_the_worker_that_finishes_it(app_db):
     async with recording(app_db) as cards:
         await cards.do(redeem, "c", 1)

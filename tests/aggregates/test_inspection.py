@@ -40,8 +40,9 @@ def dashboard(framework: str, landed: Landed):
     landed.close_sync()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("framework", ["fastapi", "flask"])
-@pytest.mark.parametrize("database", ["sqlite", pytest.param("postgres", marks=pytest.mark.slow)])
+@pytest.mark.parametrize("database", ["sqlite", "postgres"])
 def test_the_dashboard_shows_a_history_and_audits_its_payloads(
     framework, database, cli, tmp_path, request
 ):

@@ -74,6 +74,7 @@ def projected(app_db) -> Cards:
     return cards
 
 
+@pytest.mark.slow
 async def test_events_of_commands_devices_and_browsers_reach_evolve_handlers_and_projections(
     app_db, tmp_path
 ):
@@ -90,6 +91,7 @@ async def test_events_of_commands_devices_and_browsers_reach_evolve_handlers_and
         ]
 
 
+@pytest.mark.slow
 async def test_history_handlers_and_projections_show_when_a_queued_event_was_saved(
     app_db, tmp_path
 ):

@@ -107,6 +107,7 @@ def balance(shop: Shop, id: str) -> int:
 # --- Features
 
 
+@pytest.mark.slow
 def test_a_key_gets_one_decision_on_all_celeriant_replicas(replica):
     first, second = replica(), replica()
     issued = execute(first, "retried", issue, 100, key="issue")
@@ -313,6 +314,7 @@ async def start(shop: Shop) -> None:
         pass
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("flaw", ["shards", "projection", "handler"])
 @pytest.mark.parametrize("entry", ["lifespan", "first use", "development", "worker", "doctor"])
 def test_a_setup_that_cannot_work_on_celeriant_is_rejected_with_its_fix(

@@ -108,6 +108,7 @@ async def test_a_page_of_an_aggregate_is_halved_after_a_timeout(slow_link):
         assert (versions, first) == (list(range(1, 21)), None)
 
 
+@pytest.mark.slow
 @on_sqlite
 @pytest.mark.parametrize("seed", range(2))
 async def test_handlers_get_a_large_write_in_bounded_transactions(app_db, monkeypatch, seed):

@@ -136,6 +136,7 @@ async def test_a_suspected_projection_runs_before_any_job_can_kill_the_worker(ap
         assert (seen, release.problems()) == ([("a", 1)], [])
 
 
+@pytest.mark.slow
 @on_postgres
 @pytest.mark.usefixtures("without_confirmation")
 async def test_a_worker_that_starts_during_anothers_trial_counts_no_death(app_db, monkeypatch):

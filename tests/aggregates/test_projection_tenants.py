@@ -16,6 +16,8 @@ from tests.aggregates.shop import Cart, add, evolve_cart
 from tests.support.internals import projection_versions
 from tests.worker.tenants.shop import TENANTS, Shop, create_tables, notes, stored_notes
 
+pytestmark = pytest.mark.slow
+
 
 def add_twice(own: Cart, shared: Cart):
     return add(own, "new"), add(shared, "new")

@@ -175,6 +175,7 @@ async def with_worker(release: Release):
         await running
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("app_db", "driver"), [("postgres", None), ("sqlite", "sqlite+aiosqlite")], indirect=["app_db"]
 )
@@ -218,6 +219,7 @@ async def test_projection_tables_match_the_events_after_random_errors_concurrent
         assert release.problems() == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("app_db", "driver", "fault"),
     [
@@ -299,6 +301,7 @@ async def test_a_projection_function_cannot_execute_a_command(app_db):
         assert (await release.store.load(other)).version == 0
 
 
+@pytest.mark.slow
 @on_sqlite
 @pytest.mark.parametrize("added", ["purse", "other"])
 async def test_a_new_projection_function_for_past_events_requires_a_rebuild(app_db, added):
@@ -316,6 +319,7 @@ async def test_a_new_projection_function_for_past_events_requires_a_rebuild(app_
         assert (new.lines(), new.problems()) == ([("a", 0), ("a", 1), ("a", 2)], [])
 
 
+@pytest.mark.slow
 @on_sqlite
 @pytest.mark.parametrize("added", ["purse", "other"])
 async def test_an_old_releases_projection_stops_at_an_event_that_only_the_new_release_handles(
@@ -337,6 +341,7 @@ async def test_an_old_releases_projection_stops_at_an_event_that_only_the_new_re
         assert (new.lines(), new.problems()) == ([("a", 1), ("a", 0), ("a", 2)], [])
 
 
+@pytest.mark.slow
 async def test_a_new_version_of_a_projection_stops_until_it_is_rebuilt_and_the_old_one_then_waits(
     app_db,
 ):
@@ -421,6 +426,7 @@ async def test_a_projection_that_had_caught_up_reports_lag_once_it_stops_at_an_e
         assert json.loads(capsys.readouterr().out)[0]["lag_s"] > 0
 
 
+@pytest.mark.slow
 @on_postgres
 async def test_waiting_for_a_projection_does_not_succeed_while_an_open_transaction_delays_the_feed(
     app_db,
@@ -441,6 +447,7 @@ async def test_waiting_for_a_projection_does_not_succeed_while_an_open_transacti
         assert (release.lines(), release.problems()) == ([("a", 1)], [])
 
 
+@pytest.mark.slow
 @on_sqlite
 @pytest.mark.parametrize("is_event_lost", [False, True])
 @pytest.mark.parametrize("is_erased", [False, True])

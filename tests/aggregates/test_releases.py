@@ -145,6 +145,7 @@ def test_a_missing_case_of_evolve_does_not_reset_a_state_that_starts_as_none():
     landed.close_sync()
 
 
+@pytest.mark.slow
 def test_a_snapshot_shortens_a_load_and_a_retry_until_its_version_changes(deploy):
     with deploy(Paid, snapshot_version=1) as release:
         results = [release.pay(Paid(number), number) for number in range(205)]

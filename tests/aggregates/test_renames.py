@@ -174,9 +174,8 @@ def use(release: Release, name: str) -> None:
     release.store.execute_sync(release.kinds[name]["1"], create, key=Key.shared(str(uuid4())))
 
 
-@pytest.mark.parametrize(
-    "seed", [4, *(pytest.param(n, marks=pytest.mark.slow) for n in range(5, 30))]
-)
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", range(4, 30))
 def test_only_a_new_release_that_replaces_a_name_with_data_is_rejected(file_log, cli, seed):
     """Two services and two scripts change, and old releases return. The oracle knows only the edits."""
     rng = random.Random(seed)

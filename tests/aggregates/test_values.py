@@ -118,6 +118,7 @@ def store():
 NAMES = (f"kind{number}" for number in count())
 
 
+@pytest.mark.slow
 @settings(max_examples=200)
 @given(st.recursive(st.sampled_from(SCALARS), nest, max_leaves=4), st.data())
 def test_a_value_of_any_supported_annotation_is_stored_exactly_and_cannot_change(

@@ -2,10 +2,13 @@
 
 import json
 
+import pytest
 from sqlalchemy import NullPool, create_engine
 
 from landed.cli.app import run
 from tests.support.databases import on_postgres
+
+pytestmark = pytest.mark.slow
 
 MANY_TRANSACTIONS = """
 DO $$ BEGIN FOR i IN 1..50000 LOOP PERFORM pg_current_xact_id(); ROLLBACK; END LOOP; END $$

@@ -61,6 +61,7 @@ def stored(number: int, type_: str) -> str:
     return json.dumps({"headers": headers, "body": body})
 
 
+@pytest.mark.slow
 def test_an_operator_can_run_a_replay_and_resolve_its_quarantined_events_from_the_cli(
     landed, tmp_path, monkeypatch
 ):

@@ -26,6 +26,8 @@ from tests.support.internals import audit_log, effects
 from tests.support.internals import tasks as task_rows
 from tests.support.sample_app import SampleApp, note
 
+pytestmark = pytest.mark.slow
+
 DATABASES = ["postgres"]
 SECRET = "4242-4242"
 HOUR = timedelta(hours=1)
@@ -237,7 +239,7 @@ async def test_the_dashboard_cannot_cancel_or_retry_a_parked_effect_that_the_api
             assert "reports that it was executed" in (await shop.act(action, "charge down"))[0]
 
 
-@pytest.mark.parametrize("is_exhausted", [pytest.param(False, marks=pytest.mark.slow), True])
+@pytest.mark.parametrize("is_exhausted", [False, True])
 async def test_bulk_retry_runs_each_item_once(app_db: AppDb, is_exhausted: bool) -> None:
     async with busy_shop(app_db) as shop:
         failing = ("ship bad", "charge down")

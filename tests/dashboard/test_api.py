@@ -14,6 +14,8 @@ from tests.support.async_drivers import ASYNC_DRIVERS
 from tests.support.databases import AppDb
 from tests.support.sample_app import SampleApp, note
 
+pytestmark = pytest.mark.slow
+
 DATABASES = ["postgres"]
 JSON = {"content-type": "application/json"}
 

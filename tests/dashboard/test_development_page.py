@@ -45,6 +45,7 @@ async def wait_until_done(
     return event
 
 
+@pytest.mark.slow
 async def test_a_failed_sample_webhook_can_be_retried_from_the_development_dashboard_after_a_fix(
     app_db: AppDb,
 ) -> None:
@@ -114,6 +115,7 @@ async def test_development_mode_fakes_an_api_that_has_no_api_key_and_returns_a_p
     assert "api.stripe.com/v1/checkout/sessions client_reference_id=1" in capsys.readouterr().out
 
 
+@pytest.mark.slow
 async def test_the_development_dashboard_resends_a_sample_webhook_as_a_duplicate_or_as_a_new_event(
     app_db: AppDb,
 ) -> None:

@@ -16,6 +16,8 @@ from landed.flask import init_app
 from tests.support.sample_app import SampleApp
 from tests.system.cost.test_cost import list_routes
 
+pytestmark = pytest.mark.slow
+
 DATABASES = ["sqlite"]
 IBAN = "DE89370400440532013000"
 
@@ -79,7 +81,6 @@ def test_a_read_only_operator_changes_and_reveals_nothing(app_db, monkeypatch, f
     asyncio.run(app.__aexit__())
 
 
-@pytest.mark.slow
 async def test_live_updates_have_no_traceback_for_a_read_only_operator(app_db):
     app = SampleApp(app_db)
 

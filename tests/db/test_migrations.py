@@ -48,6 +48,7 @@ migrations.prepare_database(open_engine(sys.argv[1]), AppContext("tests", b"a ke
 """
 
 
+@pytest.mark.slow
 def test_concurrently_starting_processes_become_ready_without_errors(empty_url):
     start_concurrently(empty_url)
 

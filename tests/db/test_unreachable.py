@@ -89,6 +89,7 @@ def send_each_request(client: TestClient) -> dict[str, int]:
 DRIVERS = pytest.mark.parametrize("driver", ["psycopg", "psycopg2", "psycopg_async", "asyncpg"])
 
 
+@pytest.mark.slow
 @DRIVERS
 def test_a_process_that_has_never_reached_its_database_responds_with_503(driver):
     app, landed = create_app("postgresql://shop@127.0.0.1:1/shop", driver)

@@ -19,25 +19,14 @@ PSYCOPG = "not (timeout or kill_in)"
 PSYCOPG2 = f"{BASICS} or deadlock or 503"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("driver", "arguments"),
     [
         pytest.param("memory", ["cases_rolled_back.py", "--nomigrations"], id="sqlite-memory"),
-        pytest.param(
-            "sqlite", ["cases_committed.py", "-k", SQLITE], id="sqlite", marks=pytest.mark.slow
-        ),
-        pytest.param(
-            "psycopg",
-            ["cases_committed.py", "-k", PSYCOPG],
-            id="postgres",
-            marks=pytest.mark.slow,
-        ),
-        pytest.param(
-            "psycopg2",
-            ["cases_committed.py", "-k", PSYCOPG2],
-            id="postgres-psycopg2",
-            marks=pytest.mark.slow,
-        ),
+        pytest.param("sqlite", ["cases_committed.py", "-k", SQLITE], id="sqlite"),
+        pytest.param("psycopg", ["cases_committed.py", "-k", PSYCOPG], id="postgres"),
+        pytest.param("psycopg2", ["cases_committed.py", "-k", PSYCOPG2], id="postgres-psycopg2"),
         pytest.param("sqlite", [], id="sqlite-all", marks=pytest.mark.long),
         pytest.param("psycopg", [], id="postgres-all", marks=pytest.mark.long),
         pytest.param("psycopg2", [], id="postgres-psycopg2-all", marks=pytest.mark.long),

@@ -65,6 +65,7 @@ async def test_transactions_that_use_order_keys_in_opposite_order_do_not_deadloc
         assert [one for one in fences if f"/{sku}/" in one[0]] == expected
 
 
+@pytest.mark.slow
 @on_sqlite
 @pytest.mark.parametrize(("retries", "crashes", "runs"), [(0, 2, 1), (2, 3, 0), (3, 3, 1)])
 async def test_a_task_that_kills_its_worker_stops_after_its_retries(app_db, retries, crashes, runs):
@@ -110,6 +111,7 @@ async def test_a_lookup_that_keeps_killing_its_worker_stops_and_opens_an_inciden
         )
 
 
+@pytest.mark.slow
 @on_sqlite
 @pytest.mark.parametrize("fault", ["a bug", "one endpoint is down"])
 async def test_one_failing_effect_function_does_not_block_other_effects_of_the_same_api(

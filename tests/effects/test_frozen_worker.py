@@ -15,6 +15,8 @@ from tests.support.internals import SystemClock
 from tests.support.sample_app import SampleApp
 from tests.support.sdk_clients import CLIENTS, serve
 
+pytestmark = pytest.mark.slow
+
 
 class PausedClock(SystemClock):
     """A clock on which a pause takes a minute. A suspended machine's monotonic clock stops."""

@@ -107,6 +107,7 @@ async def test_a_call_to_another_host_does_not_raise_the_concurrency_limit_of_th
     assert hosts.reserve_up_to(100) == CONCURRENCY
 
 
+@pytest.mark.slow
 @on_sqlite
 @pytest.mark.parametrize(
     ("result", "final_after", "is_long"),

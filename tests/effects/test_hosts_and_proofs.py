@@ -20,7 +20,7 @@ from tests.support.sdk_clients import CLIENTS, serve
 
 DAY = timedelta(days=1)
 SECRET = "sk_live_" + "K" * 24
-pytestmark = on_sqlite
+pytestmark = [pytest.mark.slow, on_sqlite]
 SYNC_AND_ASYNC = pytest.mark.parametrize("is_async", [False, True])
 
 

@@ -14,6 +14,8 @@ from landed.testing import harness
 from tests.effects.test_next_step import DAY, Shop
 from tests.support.databases import on_sqlite
 
+pytestmark = pytest.mark.slow
+
 
 def age_checks(app_db, seconds=300):
     """Move the start of each unknown outcome, and its checks, into the past."""

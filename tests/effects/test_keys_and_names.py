@@ -19,6 +19,7 @@ from tests.support.databases import on_sqlite
 from tests.worker.test_pauses import change, request
 
 
+@pytest.mark.slow
 @on_sqlite
 @pytest.mark.parametrize("client", ["stripe", "async stripe", "recorded"])
 async def test_an_own_key_is_refused_as_not_sent_and_a_generated_one_is_replaced(app, client):
@@ -103,6 +104,7 @@ async def test_a_renamed_function_is_paused_and_resumed_under_its_new_name(app, 
         assert (await bill.get(call)).state != "pending"
 
 
+@pytest.mark.slow
 async def test_erase_finds_a_new_name_and_an_argument_of_a_compound_key(app, app_db, bill):
     erased_by = {
         "2": [],

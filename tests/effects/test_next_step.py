@@ -41,6 +41,7 @@ class Shop(SampleApp):
         return write
 
 
+@pytest.mark.slow
 @on_sqlite
 async def test_an_effect_awaiting_an_operator_is_not_resent_when_a_later_release_adds_a_lookup(
     app_db,
@@ -64,6 +65,7 @@ async def test_an_effect_awaiting_an_operator_is_not_resent_when_a_later_release
         assert (len(new.requested), app_db.incidents()) == (1, [])
 
 
+@pytest.mark.slow
 @on_sqlite
 @pytest.mark.parametrize("caller", ["returns it", "times out", "is cancelled"])
 async def test_an_apis_rejection_of_an_effect_opens_an_incident_unless_a_waiting_caller_received_it(

@@ -51,16 +51,8 @@ def provider():
         server.shutdown()
 
 
-@pytest.mark.parametrize(
-    "client",
-    [
-        "sync",
-        *(
-            pytest.param(name, marks=pytest.mark.slow)
-            for name in ("async", "aiohttp", "requests", "httpx")
-        ),
-    ],
-)
+@pytest.mark.slow
+@pytest.mark.parametrize("client", ["sync", "async", "aiohttp", "requests", "httpx"])
 async def test_an_effect_has_the_outcome_of_its_status(app_db, provider, client):
     url, received = provider
     shop, bank = (

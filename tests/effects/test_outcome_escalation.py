@@ -24,6 +24,8 @@ from tests.support.databases import on_sqlite
 from tests.support.internals import effects, run
 from tests.support.sample_app import until
 
+pytestmark = pytest.mark.slow
+
 
 class InvalidAddressError(Exception):
     pass
@@ -246,7 +248,6 @@ async def test_a_retried_unknown_outcome_alerts_nobody_and_reaches_done_at_its_d
 
 
 @on_sqlite
-@pytest.mark.slow
 @pytest.mark.parametrize("status", [401, 500])
 @pytest.mark.parametrize(("has_done", "has_deadline"), [(True, True), (True, False), (False, True)])
 async def test_a_deadline_with_a_done_function_replaces_the_default_limit_of_attempts(

@@ -68,6 +68,7 @@ async def test_an_effects_post_to_a_host_other_than_its_deduplicating_apis_is_bl
     assert (incident["kind"], sent) == ("blocked_write", [])
 
 
+@pytest.mark.slow
 @on_sqlite
 @pytest.mark.parametrize(
     ("error", "base_urls", "retry", "is_sent"),
@@ -141,6 +142,7 @@ async def test_a_retried_effect_cannot_send_an_earlier_attempts_post_to_another_
     assert incident["kind"] == "endpoint_changed"
 
 
+@pytest.mark.slow
 @on_sqlite
 @pytest.mark.parametrize(
     ("status", "retry_after"),
@@ -165,6 +167,7 @@ async def test_retry_after_is_honored_as_seconds_and_as_a_date(
         assert 3500 < (ready_us - app.db.on(conn).now_us()) / 1e6 <= 3600
 
 
+@pytest.mark.slow
 @on_sqlite
 @pytest.mark.parametrize(("size", "state"), [(1000, "confirmed"), (1001, "unknown")])
 @pytest.mark.parametrize(
@@ -192,6 +195,7 @@ async def test_the_response_size_limit_applies_to_the_decompressed_body(
     assert bodies == [b"x" * size] * (state == "confirmed")
 
 
+@pytest.mark.slow
 @on_sqlite
 @pytest.mark.parametrize(
     "message",
@@ -216,6 +220,7 @@ async def test_secrets_in_a_url_are_not_logged_or_stored(app: SampleApp, message
         assert "SECRET" not in text
 
 
+@pytest.mark.slow
 @on_sqlite
 @pytest.mark.parametrize("is_async", [False, True])
 @pytest.mark.parametrize(
@@ -279,6 +284,7 @@ async def test_a_custom_api_contract_overrides_only_the_defaults_that_it_sets(
         Api("bank", idempotency_ttl=DAY, contract=Contract(key=KeySupport(retention=3600)))
 
 
+@pytest.mark.slow
 @on_sqlite
 @pytest.mark.parametrize("options", [{"idempotency_ttl": DAY}, {}], ids=["keyed", "not keyed"])
 async def test_a_409_that_asks_for_a_retry_is_unknown_and_is_resent_only_with_a_key(

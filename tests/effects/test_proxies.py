@@ -18,7 +18,7 @@ from tests.support.databases import on_sqlite
 from tests.support.pages import Page
 from tests.support.sdk_clients import serve
 
-pytestmark = on_sqlite
+pytestmark = [pytest.mark.slow, on_sqlite]
 
 
 @pytest.fixture

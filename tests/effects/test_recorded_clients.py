@@ -49,6 +49,7 @@ def test_invalid_sdk_effect_options_fail_at_registration(app):
         Api("bank", idempotency_ttl=DAY).record(requests.Session())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", CLIENTS)
 async def test_landed_monitors_an_sdk_clients_requests_only_in_effects_that_name_it_in_the_via_option(
     app, kind
@@ -69,6 +70,7 @@ async def test_landed_monitors_an_sdk_clients_requests_only_in_effects_that_name
     assert ["idempotency-key" in one.headers for one in received] == [True, False]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", CLIENTS)
 async def test_a_monitored_sdk_client_uses_the_apis_fake_transport_and_if_strict_cannot_post_outside_effects(
     app, kind
@@ -121,6 +123,7 @@ async def test_a_write_to_another_host_does_not_determine_the_effects_outcome(ap
     assert [one.headers["idempotency-key"] for one in received] == ["receipt/1"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("kind", "fault"), list(zip(CLIENTS, [LOST, 503, LOST, 503], strict=True)))
 @pytest.mark.parametrize("hosts", ["other other", "own other", "other own", "other third"])
 async def test_a_write_with_an_unknown_outcome_is_not_repeated_at_any_host(app, kind, hosts, fault):
@@ -195,6 +198,7 @@ async def test_an_at_most_once_effect_that_posts_outside_its_api_ends_unknown_an
     assert len(received) == 4
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["requests", "httpx"])
 async def test_an_effect_function_is_stopped_when_a_read_returns_after_the_attempt_timed_out(
     app, kind
@@ -254,6 +258,7 @@ async def test_in_at_least_once_mode_a_cancelled_request_can_be_repeated(app):
     assert len(sent) == 2
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("on_unknown", "statuses", "state", "count"),
     [
@@ -298,6 +303,7 @@ async def test_in_at_least_once_mode_a_resumable_upload_continues_after_308(app)
     assert len(received) == 2
 
 
+@pytest.mark.slow
 async def test_an_error_listed_in_retry_on_leaves_the_effect_unknown_if_it_is_chained_to_a_lost_response(
     app,
 ):
@@ -328,6 +334,7 @@ async def test_an_error_listed_in_retry_on_leaves_the_effect_unknown_if_it_is_ch
     assert states == [["retry"], ["unknown"], ["unknown"]]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("on_unknown", [None, "incident"])
 async def test_an_effect_is_retried_after_a_failed_sdk_read_only_if_that_error_ends_the_function(
     app, on_unknown

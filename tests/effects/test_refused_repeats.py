@@ -140,6 +140,7 @@ async def test_a_refused_repeat_is_final_only_with_proof(app_db, client, is_decl
     assert received == expected
 
 
+@pytest.mark.slow
 @on_sqlite
 async def test_no_bare_vague_status_is_final(app_db):
     shop = Shop(app_db, **DECLARED)
@@ -156,6 +157,7 @@ async def test_no_bare_vague_status_is_final(app_db):
     assert outcomes(shop) == {"410": False}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("part", ["json", "params"])
 async def test_the_refusal_of_a_changed_request_is_not_final(app_db, part):
     """Under the IETF draft, the provider may reject it because it has executed the first request."""
@@ -245,6 +247,7 @@ async def test_a_refusal_after_the_key_has_expired_is_not_final(app_db):
     assert ([one["kind"] for one in app_db.incidents()], shop.results) == (["rejected_repeat"], [])
 
 
+@pytest.mark.slow
 @on_sqlite
 @pytest.mark.parametrize(
     ("before", "after", "expected"),
@@ -284,6 +287,7 @@ def test_the_declaration_needs_a_replayed_response():
         Api("acme", contract=refusing, **DECLARED)
 
 
+@pytest.mark.slow
 @on_sqlite
 @pytest.mark.parametrize(
     ("responses", "beginning"),
@@ -338,6 +342,7 @@ STRIPE_REFUSALS = {
 }
 
 
+@pytest.mark.slow
 @on_sqlite
 @pytest.mark.parametrize("client", ["api.stripe", "api.key", "unexpected", "an earlier call"])
 async def test_stripe_refusals_are_final_if_they_are_replayed(app_db, client):
@@ -397,6 +402,7 @@ async def test_stripe_refusals_are_final_if_they_are_replayed(app_db, client):
 STORING = {"idempotency_ttl": DAY, "contract": Contract(stores_errors="all")}
 
 
+@pytest.mark.slow
 async def test_another_process_knows_that_a_refusal_was_already_sent_again(app_db):
     old, new = Shop(app_db, **STORING), Shop(app_db, **STORING)
     first, _ = (shop.effect(fail_on=422) for shop in (old, new))

@@ -22,6 +22,7 @@ def outcomes(shop):
     return [result.succeeded for result in shop.results]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("options", [{}, {"on_unknown": "retry"}], ids=["default", "retry"])
 async def test_a_newer_success_ends_an_unknown_effect(app_db, options):
     shop = Shop(app_db, contract=FENCE)
@@ -62,6 +63,7 @@ async def test_a_superseded_effect_awaits_its_running_attempt(app_db, status, st
         assert ((await write.get(1)).state, app_db.count(incidents)) == (state, 0)
 
 
+@pytest.mark.slow
 @on_sqlite
 @pytest.mark.parametrize(
     ("answers", "final_after", "within_s", "succeeded"),

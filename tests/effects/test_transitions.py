@@ -101,6 +101,7 @@ def test_a_rejected_resend_resolves_an_effects_earlier_unknown_attempt_only_if_t
     assert (verdict.kind, verdict.to) == (TransitionKind.MOVE, state)
 
 
+@pytest.mark.slow
 @given(
     st.sampled_from(OUTCOMES),
     st.sampled_from([WORST, REPLAYS, ONCE, KEY_FIRST]),

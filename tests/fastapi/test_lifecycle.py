@@ -80,6 +80,7 @@ async def test_a_mounted_app_rejects_effects_unless_a_worker_is_started_or_decla
     await landed.close()
 
 
+@pytest.mark.slow
 @on_sqlite
 @pytest.mark.parametrize("is_async", [False, True])
 async def test_landed_logs_every_enqueued_job_that_is_lost_because_its_session_closes_without_a_commit(

@@ -404,6 +404,7 @@ def test_a_request_gets_500_while_another_flask_app_uses_the_same_landed_object_
     assert (statuses, shop.rows(other)) == ([500], [])
 
 
+@pytest.mark.slow
 def test_db_drop_all_also_deletes_idempotency_keys_and_jobs(shop):
     shop.add_route_with_job()
     app = shop.create_app()

@@ -167,6 +167,7 @@ async def test_an_inboxs_id_and_type_options_override_the_broker_messages_own_id
         assert (shop.notes(), await shop.incidents()) == (["7"], [])
 
 
+@pytest.mark.slow
 @on_sqlite
 @pytest.mark.parametrize(
     ("options", "fix"),
@@ -230,6 +231,7 @@ async def test_an_empty_batch_from_a_broker_is_stored_as_ignored(app_db):
         assert sorted(conn.scalars(select(receipts.c.disposition))) == ["accepted", "ignored"]
 
 
+@pytest.mark.slow
 async def test_every_unreadable_message_is_quarantined_with_its_bytes_and_stops_no_other(app_db):
     incompressible = "".join(chr(0x4E00 + secrets.randbelow(20_000)) for _ in range(2000))
     poison = [
@@ -253,6 +255,7 @@ async def test_every_unreadable_message_is_quarantined_with_its_bytes_and_stops_
         assert await shop.incidents()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("action", "handled"), [("release", ["1", "2"]), ("reject", ["2"])])
 @pytest.mark.parametrize("cause", ["no id", "too large", "model"])
 @on_sqlite
@@ -316,6 +319,7 @@ async def test_an_inbox_pauses_reading_while_its_handler_backlog_is_large_unless
     assert all(later - earlier > 0.04 for earlier, later in pairwise(times))
 
 
+@pytest.mark.slow
 async def test_only_one_worker_reads_an_exclusive_inbox_and_another_takes_over(app_db, monkeypatch):
     monkeypatch.setattr(broker_status, "LEASE_S", 4.0)
     broker = Memory()
@@ -331,6 +335,7 @@ async def test_only_one_worker_reads_an_exclusive_inbox_and_another_takes_over(a
         assert second.notes() == ["1"]
 
 
+@pytest.mark.slow
 async def test_an_unreachable_broker_is_an_incident_and_a_metric_until_it_is_back(
     app_db, monkeypatch
 ):
@@ -350,6 +355,7 @@ async def test_an_unreachable_broker_is_an_incident_and_a_metric_until_it_is_bac
         assert await shop.incidents() == []
 
 
+@pytest.mark.slow
 async def test_a_broker_outage_pauses_the_outbox_and_uses_up_no_retries(
     app_db, monkeypatch, caplog
 ):
@@ -401,6 +407,7 @@ async def test_posting_a_message_to_a_broker_inbox_over_http_gets_403(app_db):
         assert (shop.notes(), await shop.incidents()) == ([], [])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("kind", "url", "options", "problem"),
     [
@@ -534,6 +541,7 @@ class Opaque:
         vars(self).update(unpack(message))
 
 
+@pytest.mark.slow
 @on_sqlite
 @pytest.mark.parametrize(("decode", "model"), [(unpack, Line), (Opaque, Opaque)])
 async def test_an_inbox_decodes_a_message_before_extracting_its_id_type_and_order_key(
@@ -571,6 +579,7 @@ async def test_a_schema_registry_outage_during_decoding_quarantines_no_message(a
         assert (shop.notes(), await shop.incidents(), errors) == (["1"], [], [])
 
 
+@pytest.mark.slow
 @on_sqlite
 @pytest.mark.parametrize("driver", [None, "sqlite+aiosqlite"])
 async def test_a_schema_registry_outage_at_handling_time_is_retried_like_a_handler_failure(

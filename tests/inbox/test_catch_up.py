@@ -77,6 +77,7 @@ class Shop(SampleApp):
         return [one for one in await super().incidents() if one["kind"] != "no_worker"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("app_db", "seed"),
     [
@@ -116,6 +117,7 @@ async def test_catch_up_handles_every_event_once_despite_missed_webhooks_and_api
         assert (sorted(shop.ids()), await shop.incidents()) == (sorted(["first", *expected]), [])
 
 
+@pytest.mark.slow
 @on_sqlite
 @pytest.mark.parametrize("versions", [None, ["2020-08-27", "2025-01-27"]])
 async def test_catch_up_deduplicates_across_api_versions_and_opens_an_incident_for_an_undeclared_version(

@@ -86,6 +86,7 @@ JSON = st.recursive(
 )
 
 
+@pytest.mark.slow
 @given(JSON)
 def test_json_formatting_never_changes_an_events_fingerprint(document):
     plain = json.dumps(document).encode()

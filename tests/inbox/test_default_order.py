@@ -55,6 +55,7 @@ async def pause(shop: Shop, name: str) -> str:
     return output
 
 
+@pytest.mark.slow
 @sync_and_async
 async def test_a_backlog_and_its_replay_keep_the_order_of_each_object(shop: Shop, driver):
     types = "created", "updated", "deleted"
@@ -120,6 +121,7 @@ async def test_a_failed_event_steps_aside_unless_the_order_is_strict(
     assert shop.notes() == handled
 
 
+@pytest.mark.slow
 @on_postgres
 @pytest.mark.parametrize("driver", ["postgresql+asyncpg"])
 async def test_an_overdue_event_steps_aside(shop: Shop):
@@ -137,6 +139,7 @@ async def test_an_overdue_event_steps_aside(shop: Shop):
     assert shop.notes() == ["second"]
 
 
+@pytest.mark.slow
 async def test_an_event_whose_handler_no_release_has_steps_aside(app_db):
     old = SampleApp(app_db)
     add_handlers(old.stripe, "updated")

@@ -169,6 +169,7 @@ async def test_a_serialization_failure_reruns_the_handler_without_using_a_retry(
     assert (shop.calls, shop.notes(), shop.task().attempts) == (3, ["e1"], 0)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("writes", [False, True])
 async def test_a_hanging_handler_is_abandoned_and_cannot_write_later(app_db, writes: bool):
     release, ended = threading.Event(), threading.Event()
@@ -198,6 +199,7 @@ async def test_a_hanging_handler_is_abandoned_and_cannot_write_later(app_db, wri
         assert (shop.notes(), shop.task().state) == (["e1"], "done"), "the late one keeps nothing"
 
 
+@pytest.mark.slow
 async def test_a_handler_in_an_endless_statement_is_interrupted_and_the_worker_survives(app_db):
     """Closing the connection under such a statement ends the process, so it is interrupted first."""
     endless = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT max(i) FROM n"

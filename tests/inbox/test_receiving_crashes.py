@@ -15,8 +15,6 @@ from tests.support.deliveries import application, cloudevents
 from tests.support.internals import alerts, all_tasks, incidents, quarantine, receipts
 from tests.support.internals import tasks as task_rows
 
-pytestmark = pytest.mark.slow
-
 UNKNOWN = {"id": "e1", "type": "acme.unknown.v1"}
 
 
@@ -26,6 +24,7 @@ def killed_receivers():
         yield made
 
 
+@pytest.mark.slow
 def test_concurrent_duplicate_deliveries_to_four_processes_create_one_event(
     app_db: AppDb, killed_receivers: Receivers
 ):
@@ -41,6 +40,7 @@ def test_concurrent_duplicate_deliveries_to_four_processes_create_one_event(
     assert handled(app_db) == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("kill", "is_kept"),
     [
@@ -69,6 +69,7 @@ def test_redelivery_after_the_receiver_is_killed_before_responding_leaves_one_re
     assert app_db.find_violations() == []
 
 
+@pytest.mark.slow
 def test_killing_the_receiver_at_any_statement_while_it_quarantines_an_event_leaves_no_rows(
     app_db: AppDb, killed_receivers: Receivers
 ):

@@ -171,6 +171,7 @@ async def test_a_rolled_back_handler_alerts_once_and_one_removal_and_discard_end
     assert app_db.count(all_tasks, all_tasks.c.kind == "alert") == 1
 
 
+@pytest.mark.slow
 async def test_the_incident_of_deleted_event_types_removes_only_those_types(app_db):
     old, new = Shop(app_db), Shop(app_db, ignore="*")
     old.on("paid", "refunded", "disputed")
@@ -304,6 +305,7 @@ async def test_binary_mode_cloudevents_are_quarantined_unless_the_provider_enabl
 # --- Providers ---
 
 
+@pytest.mark.slow
 async def test_an_unparseable_webhook_is_quarantined_and_can_be_released_once_the_provider_can_parse_it(
     app_db,
 ):
@@ -415,6 +417,7 @@ async def receive(
         return response
 
 
+@pytest.mark.slow
 @sync_and_async
 @pytest.mark.parametrize("is_scoped", [False, True])
 async def test_a_custom_route_can_store_a_webhook_in_its_own_transaction_or_let_landed_commit_it(
@@ -487,6 +490,7 @@ def test_an_invalid_webhook_source_or_handler_option_raises_at_registration(
         landed.webhooks(Stripe(), **source).on("paid", **handler)(paid)
 
 
+@pytest.mark.slow
 @on_sqlite
 @pytest.mark.parametrize(
     ("provider", "tenant", "expected"),
@@ -522,6 +526,7 @@ async def test_a_copy_with_another_tenant_in_an_unsigned_part_is_not_handled_if_
     assert ("sees only what the provider signs" in str(app_db.incidents())) == (not expected)
 
 
+@pytest.mark.slow
 @sync_and_async
 async def test_a_cloudevents_source_handles_the_payloads_of_one_partition_key_in_order(
     app_db: AppDb, driver: str | None
@@ -552,6 +557,7 @@ _MARKED = {
 }
 
 
+@pytest.mark.slow
 @on_sqlite
 @pytest.mark.parametrize("case", _MARKED)
 async def test_a_live_source_ignores_a_test_event_and_handles_its_resend_in_test_mode(
@@ -572,6 +578,7 @@ async def test_a_live_source_ignores_a_test_event_and_handles_its_resend_in_test
         assert shop.notes() == ["real", id]
 
 
+@pytest.mark.slow
 async def test_a_live_event_at_a_test_source_is_quarantined_with_the_fix(app_db: AppDb) -> None:
     shop = Shop(app_db, Stripe(SECRET, mode="test"))
     shop.on("paid")

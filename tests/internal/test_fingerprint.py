@@ -30,6 +30,7 @@ DOCUMENTS = st.recursive(
 )
 
 
+@pytest.mark.slow
 @given(DOCUMENTS)
 def test_canonicalizing_json_preserves_the_document_and_is_idempotent(document) -> None:
     canonical = canonical_json(document)
@@ -37,6 +38,7 @@ def test_canonicalizing_json_preserves_the_document_and_is_idempotent(document) 
     assert canonical == canonical_json(parse_json(canonical))
 
 
+@pytest.mark.slow
 @given(DOCUMENTS)
 def test_json_formatting_does_not_affect_the_fingerprint(document) -> None:
     spelled = json.dumps(document, indent=2, ensure_ascii=True).encode()

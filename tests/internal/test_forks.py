@@ -119,6 +119,7 @@ def test_closing_an_embedded_log_in_a_forked_child_is_a_no_op(tmp_path: Path) ->
     asyncio.run(run())
 
 
+@pytest.mark.slow
 def test_the_log_file_lock_is_released_when_its_owner_is_killed_even_if_a_forked_child_lives(
     tmp_path: Path,
 ) -> None:

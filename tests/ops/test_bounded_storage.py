@@ -329,7 +329,7 @@ JOB = tasks.NewTask(kind="job", function="export", key="7", body=b"{}", argument
 
 
 @on_postgres
-@pytest.mark.parametrize("is_broken", [False, pytest.param(True, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("is_broken", [False, True])
 @pytest.mark.parametrize("first", ["receipts", "effects", "tasks"])
 def test_a_duplicate_that_races_with_retention_deleting_the_original_is_not_stored(
     app_db, first, is_broken

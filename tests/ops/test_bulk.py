@@ -132,21 +132,17 @@ class Bank(Shop):
 # --- Resolving an incident
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("status", "resolution", "charged", "succeeded"),
     [
         (404, "retry", ORDERS, True),
-        *(
-            pytest.param(*case, marks=pytest.mark.slow)
-            for case in [
-                (404, "accept", [], False),
-                (None, "retry", ORDERS, True),
-                (None, "discard", [], False),
-                (503, "mark-failed --retry --approver bob", ORDERS, True),
-                (503, "mark-succeeded --approver bob", [], True),
-                (503, "discard --approver bob", [], None),
-            ]
-        ),
+        (404, "accept", [], False),
+        (None, "retry", ORDERS, True),
+        (None, "discard", [], False),
+        (503, "mark-failed --retry --approver bob", ORDERS, True),
+        (503, "mark-succeeded --approver bob", [], True),
+        (503, "discard --approver bob", [], None),
     ],
 )
 async def test_a_group_is_resolved_in_pages(
@@ -168,6 +164,7 @@ async def test_a_group_is_resolved_in_pages(
     assert len(set(app_db.rows(audited))) == 8
 
 
+@pytest.mark.slow
 @on_sqlite
 async def test_a_continued_retry_leaves_out_members_that_failed_again_or_joined_later(app_db):
     async with Bank(app_db) as bank:
@@ -205,6 +202,7 @@ async def test_concurrent_repeats_of_a_request_retry_each_member_once(app_db):
         assert app_db.count(effects) == 16
 
 
+@pytest.mark.slow
 @on_sqlite
 @pytest.mark.parametrize("has_id", [True, False])
 @pytest.mark.parametrize("verb", ["accept", "cancel"])
@@ -249,6 +247,7 @@ async def test_the_statements_of_a_page_do_not_grow_with_its_effects(
 # --- Cancelling a function
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["charge", "expire"])
 async def test_cancel_covers_the_work_of_its_preview_in_pages(app_db, command, name):
     async with Bank(app_db) as bank:
@@ -335,6 +334,7 @@ async def test_cancelling_out_of_turn_changes_few_rows_and_keeps_the_order_of_do
             assert [int(result.key) for result in bank.results] == expected
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("doubt", [{"first_unknown_attempt": 1}, {"is_contradicted": True}])
 @on_sqlite
 async def test_cancel_leaves_effects_that_may_have_been_executed(app_db, doubt):
@@ -426,6 +426,7 @@ async def roll_back_with_webhooks(db):
     return Release(db, handler=None)
 
 
+@pytest.mark.slow
 async def test_the_backlog_of_a_missing_handler_steps_aside_in_pages(app_db):
     async with await roll_back_with_webhooks(app_db) as old:
         for order in range(8, 12):  # these are not overdue

@@ -8,6 +8,7 @@ from types import SimpleNamespace
 from typing import Any
 
 import httpx
+import pytest
 from sqlalchemy import select
 from sqlalchemy.orm import Session
 
@@ -18,6 +19,8 @@ from tests.dashboard.test_api import page_of, press
 from tests.support.databases import AppDb
 from tests.support.internals import metadata, run
 from tests.support.sample_app import SECRET, SampleApp
+
+pytestmark = pytest.mark.slow
 
 ANN, BOB = "ann@example.org", "bob@example.org"
 

@@ -43,6 +43,7 @@ def add_job(shop, name, key):
     return job
 
 
+@pytest.mark.slow
 async def test_a_search_finds_compound_keys_and_names_each_function(app_db, cli):
     shop = Shop(app_db)
     charge = shop.effect(key="{order}/{revision}")
@@ -137,6 +138,7 @@ async def test_a_part_of_a_key_shows_an_incident_but_does_not_resolve_it(app_db,
     assert "has no open incident" in await cli("incidents resolve order/7 accept --reason test")
 
 
+@pytest.mark.slow
 async def test_the_list_has_a_line_for_each_function_that_says_whether_it_is_resent(app_db, cli):
     shop = Shop(app_db)
     mail = add_job(shop, "mail", "{order}")

@@ -5,6 +5,8 @@ import pytest
 
 from tests.support.sample_app import SampleApp
 
+pytestmark = pytest.mark.slow
+
 DATABASES = ["sqlite"]
 
 

@@ -23,6 +23,8 @@ from tests.support.databases import on_sqlite
 from tests.support.internals import receipts, replays, tasks
 from tests.support.sample_app import SECRET
 
+pytestmark = pytest.mark.slow
+
 DATABASES = ["postgres"]
 ORDERS = range(12)
 MODULE = """

@@ -35,6 +35,8 @@ from landed.providers import Stripe
 from tests.effects.test_next_step import Shop
 from tests.ops.monitoring.test_tracing import spans
 
+pytestmark = pytest.mark.slow
+
 __all__ = ["spans"]  # a fixture
 
 NUMBER, DIGITS, WORD, CODE = 918273645, "000564738291", "zanzibarian", "XQZ"
@@ -252,7 +254,7 @@ def find_markers(outputs: dict[str, Any]) -> list[tuple[str, str]]:
 
 @pytest.mark.parametrize(
     ("app_db", "orders"),
-    [("sqlite", 1), pytest.param("postgres", 6, marks=pytest.mark.slow)],
+    [("sqlite", 1), ("postgres", 6)],
     indirect=["app_db"],
 )
 async def test_no_output_has_a_payloads_value(open_bank, cli, orders, spans, caplog):

@@ -21,6 +21,8 @@ from tests.support.databases import AppDb, on_sqlite
 from tests.support.internals import run
 from tests.support.sample_app import SampleApp, note
 
+pytestmark = pytest.mark.slow
+
 DAY = timedelta(days=1)
 
 
@@ -118,7 +120,6 @@ async def test_the_doctor_command_and_startup_report_the_same_error_for_an_incom
             pass
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("does_return", [True, False])
 async def test_doctor_names_the_command_that_ends_the_timers_of_a_rolled_back_job(
     app_db, monkeypatch, capsys, does_return

@@ -283,6 +283,7 @@ async def test_a_replay_uses_the_fixed_handler_and_repeats_no_effect(shop: Shop)
     assert dict(shop.rows(effects.c.effect_key, effects.c.origin))["fixed-1"] == report["origin"]
 
 
+@pytest.mark.slow
 async def test_a_replay_skips_and_counts_erased_events_and_discarded_handlers(shop: Shop):
     async with shop:
         await shop.handle(1, 2, -3)
@@ -328,6 +329,7 @@ async def test_a_replay_beyond_retention_is_rejected_and_deleted_events_are_no_g
         assert (code, report["missing"]) == (0, [])
 
 
+@pytest.mark.slow
 @on_sqlite
 async def test_a_replay_skips_a_discarded_handler_for_as_long_as_its_event_is_retained(shop: Shop):
     clock, calls = Clock(), []
@@ -360,6 +362,7 @@ async def test_a_replay_skips_a_discarded_handler_for_as_long_as_its_event_is_re
     assert not any(map(shop.rows, (receipts, finished_tasks, attempts)))
 
 
+@pytest.mark.slow
 async def test_a_replay_stops_at_an_event_without_an_order_key_and_says_how_to_continue(shop: Shop):
     keys = {"evt_1": "ann", "evt_2": "ann"}
     source = shop.landed.webhooks(Stripe(SECRET, name="eu"), order_by=lambda one: keys[one.id])
@@ -381,6 +384,7 @@ async def test_a_replay_stops_at_an_event_without_an_order_key_and_says_how_to_c
     assert shop.notes() == ["evt_1", "evt_2"] * 2
 
 
+@pytest.mark.slow
 @sync_and_async
 async def test_a_replay_of_a_batch_handler_and_its_dry_run_enqueue_nothing_again(
     shop: Shop, driver
@@ -434,6 +438,7 @@ async def test_a_dry_run_executes_no_command_of_an_aggregate(shop: Shop, driver)
     assert ["A dry run cannot execute a command" in one for one in foreseen["failures"]] == [True]
 
 
+@pytest.mark.slow
 async def test_a_dry_run_does_not_call_a_handler_whose_commits_would_be_real(shop: Shop):
     calls = []
     shop.stripe.on("paid", name="plain", atomic=False)(lambda event: calls.append(event.id))
@@ -443,6 +448,7 @@ async def test_a_dry_run_does_not_call_a_handler_whose_commits_would_be_real(sho
     assert (calls, "has atomic=False, so a dry run does not call it" in output) == (["evt_1"], True)
 
 
+@pytest.mark.slow
 @sync_and_async
 async def test_a_replay_shows_its_origin_and_its_dry_run_lists_changes_to_waiting_work(
     shop: Shop, driver
@@ -493,6 +499,7 @@ async def test_a_replay_shows_its_origin_and_its_dry_run_lists_changes_to_waitin
     ]
 
 
+@pytest.mark.slow
 @sync_and_async
 async def test_a_changed_redelivery_of_an_erased_event_is_reported_without_its_payload(shop: Shop):
     async with shop:

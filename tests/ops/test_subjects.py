@@ -59,9 +59,8 @@ def on_paid(app, step):
             step.later(db, order)
 
 
-@pytest.mark.parametrize(
-    "seed", [0, *(pytest.param(n, marks=pytest.mark.slow) for n in range(1, 8))]
-)
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", range(8))
 async def test_one_key_finds_a_generated_chain_in_order(app_db, cli, seed):
     """One event starts the chain for two orders, and only one step of it has a key."""
     rng, app, ran = random.Random(seed), SampleApp(app_db), []
@@ -91,6 +90,7 @@ async def test_one_key_finds_a_generated_chain_in_order(app_db, cli, seed):
     assert re.findall(r"(?m)^(\w+) \(", await cli("explain order/1")) == happened
 
 
+@pytest.mark.slow
 async def test_a_timer_and_an_operators_decision_appear_when_they_happen(app_db, cli):
     app = SampleApp(app_db)
     app.responses = lambda _: httpx.Response(404)
@@ -125,6 +125,7 @@ def delete_finished(app):
         )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("tenant", [None, "acme"])
 async def test_it_names_the_steps_that_retention_has_deleted(app_db, cli, tenant):
     app = SampleApp(app_db)

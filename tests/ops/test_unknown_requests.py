@@ -116,6 +116,7 @@ def open_shop(app_db, engine_kind):
 sync_only = pytest.mark.parametrize("engine_kind", ["sync"])
 
 
+@pytest.mark.slow
 @sync_only
 async def test_sweeps_continue_through_more_requests_than_one_compares(
     open_shop, monkeypatch, capsys
@@ -133,6 +134,7 @@ async def test_sweeps_continue_through_more_requests_than_one_compares(
         assert json.loads(output)["incidents"][0]["count"] == 11
 
 
+@pytest.mark.slow
 async def test_retries_get_the_response_that_an_operator_has_stored(open_shop):
     async with open_shop() as shop:
         await shop.post("a")
@@ -145,6 +147,7 @@ async def test_retries_get_the_response_that_an_operator_has_stored(open_shop):
         assert await shop.incidents() == []
 
 
+@pytest.mark.slow
 @sync_only
 async def test_the_command_line_resolves_one_request_and_releases_the_group(open_shop, capsys):
     async with open_shop() as shop:
@@ -180,6 +183,7 @@ async def test_a_worker_alerts_without_the_caller_and_the_path(open_shop):
         assert SECRET not in str(alerts)
 
 
+@pytest.mark.slow
 @sync_only
 async def test_erasing_a_caller_leaves_no_copy_and_keeps_the_key(open_shop, capsys):
     async with open_shop() as shop:
@@ -197,6 +201,7 @@ async def test_erasing_a_caller_leaves_no_copy_and_keeps_the_key(open_shop, caps
         assert (await shop.post(SECRET)).json()["code"] == "outcome_unknown"
 
 
+@pytest.mark.slow
 @sync_only
 async def test_admin_encrypt_covers_the_caller_and_the_path(open_shop, capsys, monkeypatch):
     async with open_shop() as shop:
@@ -214,6 +219,7 @@ async def test_admin_encrypt_covers_the_caller_and_the_path(open_shop, capsys, m
         assert "payload: ticket 7" in output
 
 
+@pytest.mark.slow
 @sync_only
 async def test_requests_are_grouped_by_how_far_the_route_got(open_shop, capsys):
     def save(*, fails):
@@ -245,6 +251,7 @@ async def test_requests_are_grouped_by_how_far_the_route_got(open_shop, capsys):
         assert f"{name} is completed" in (await shop.cli(capsys, "explain", name))[1]
 
 
+@pytest.mark.slow
 @sync_only
 async def test_a_route_that_wraps_its_errors_has_a_group_for_each_and_alerts_once(open_shop):
     opened, alerts = open_shop(), []
@@ -268,6 +275,7 @@ async def test_a_route_that_wraps_its_errors_has_a_group_for_each_and_alerts_onc
         assert len(alerts) == 1
 
 
+@pytest.mark.slow
 @sync_only
 async def test_a_slow_request_does_not_silence_a_failed_one(open_shop):
     opened, alerts = open_shop(unknown_after=0), []

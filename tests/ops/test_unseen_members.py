@@ -36,6 +36,7 @@ class Bank(Shop):
         return sorted(int(request.url.path.split("/")[2]) for request in self.requested)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("action", "charged"), [("retry", [1, 2]), ("retry-first", [1])])
 async def test_a_retry_leaves_out_a_later_member(app_db, action, charged):
     async with Bank(app_db) as bank:
@@ -56,6 +57,7 @@ async def test_a_retry_of_the_oldest_sends_nothing_if_only_later_members_are_lef
         assert (await bank.resolve(seen, "retry-first"), bank.charged()) == (409, [])
 
 
+@pytest.mark.slow
 async def test_a_retry_leaves_out_a_member_that_came_from_another_group(app_db):
     async with Bank(app_db) as bank:
         other = await bank.reject(3, status=400)
@@ -96,6 +98,7 @@ async def test_a_printed_command_leaves_out_a_later_member(app_db, capsys, monke
         assert bank.charged() == [1, 2]
 
 
+@pytest.mark.slow
 @on_sqlite
 @pytest.mark.parametrize("later", ["another step", "another attempt"])
 @pytest.mark.parametrize(("view", "others"), [("list", []), ("show order/7", [8])])

@@ -33,6 +33,7 @@ class Line:
     id: int
 
 
+@pytest.mark.slow
 @on_sqlite
 async def test_an_outbox_webhook_is_accepted_by_the_standardwebhooks_library_and_a_landed_receiver(
     app_db, tmp_path, monkeypatch

@@ -22,6 +22,7 @@ def sent_by_key(bus: Bus) -> dict[object, list[object]]:
     return found
 
 
+@pytest.mark.slow
 async def test_messages_are_sent_as_those_of_a_loop_are_and_their_ids_are_returned(
     app_db, monkeypatch
 ):
@@ -72,6 +73,7 @@ async def test_each_message_of_a_batch_has_its_own_cause_and_a_replay_adds_none(
     assert sorted(message.type for message in bus.reached) == ["a", "a", "b", "b"]
 
 
+@pytest.mark.slow
 @on_sqlite
 @pytest.mark.parametrize(
     ("invalid", "problem"),

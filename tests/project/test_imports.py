@@ -3,6 +3,8 @@
 import subprocess
 import sys
 
+import pytest
+
 APPLICATION = """
 import os
 from fastapi import FastAPI
@@ -48,6 +50,7 @@ assert not {"landed.providers.adyen", "landed.providers.brokers"} & sys.modules.
 """
 
 
+@pytest.mark.slow
 def test_routes_webhooks_the_dashboard_and_the_worker_do_not_import_the_log(tmp_path):
     (tmp_path / "shop.py").write_text(APPLICATION)
     command = [sys.executable, "-c", SCRIPT]

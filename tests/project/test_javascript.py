@@ -11,6 +11,8 @@ from pathlib import Path
 
 import pytest
 
+pytestmark = pytest.mark.slow
+
 MODULE = Path(__file__).parents[2] / "src/landed/aggregates/gateway/static/queue.js"
 STRICT = {"checkJs": True, "strict": True, "lib": ["dom", "dom.iterable", "esnext"]}
 

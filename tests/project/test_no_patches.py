@@ -6,6 +6,8 @@ from pathlib import Path
 
 import pytest
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.real_loop
 def test_running_landed_in_each_framework_changes_no_other_library(tmp_path):

@@ -7,6 +7,8 @@ import re
 from collections.abc import Iterator
 from pathlib import Path
 
+import pytest
+
 ROOT = Path(__file__).parents[2]
 SOURCE = ROOT / "src/landed"
 PRIVATE = re.compile(r"_[a-z]\w*|_[A-Z]\w+__\w+")
@@ -71,6 +73,7 @@ def read_listed_names() -> list[tuple[list[str], str]]:
     ]
 
 
+@pytest.mark.slow
 def test_every_use_of_a_third_party_private_api_is_documented() -> None:
     listed = {(file, name) for files, name in read_listed_names() for file in files}
     assert find_foreign_names() - listed == set()

@@ -105,6 +105,7 @@ class Shop(SampleApp):
         return statuses
 
 
+@pytest.mark.slow
 @on_sqlite
 @pytest.mark.parametrize("name", SAMPLES)
 async def test_each_payment_providers_webhook_is_handled_once_and_a_forgery_gets_401(app_db, name):
@@ -272,6 +273,7 @@ def notice(id: str, secret: str = SECRET) -> Delivery:
     return Delivery({}, f"id={id}".encode(), urlsplit(url).query)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("app_db", "is_custom"), [("sqlite", True), ("postgres", False)], indirect=["app_db"]
 )
@@ -315,6 +317,7 @@ async def test_mollies_url_token_is_required_and_is_not_stored(app_db):
 # --- Fields that differ between repeats
 
 
+@pytest.mark.slow
 async def test_payload_conflicts_are_grouped_into_one_incident_per_set_of_differing_fields(app_db):
     def deliveries(**changes):
         data = {"cents": 5, "lines": [{"at": 1}], "seen": 1} | changes

@@ -5,6 +5,8 @@ import pytest
 from landed.log.projections.memory import MemoryProjection
 from tests.simulation.fleet.__main__ import main
 
+pytestmark = pytest.mark.slow
+
 
 def run(capsys, *arguments: str) -> tuple[int, str, str]:
     code = main([*arguments])

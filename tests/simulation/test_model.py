@@ -27,6 +27,8 @@ from tests.simulation.shop.scenario import (
 )
 from tests.support import forked
 
+pytestmark = pytest.mark.slow
+
 ROOT = Path(__file__).parents[2]
 
 
@@ -170,7 +172,6 @@ FOUND = {
 
 
 @pytest.mark.parametrize("name", FOUND)
-@pytest.mark.slow
 def test_saved_failing_scenarios_from_random_testing_no_longer_violate_an_invariant(
     name: str,
 ) -> None:
@@ -178,7 +179,6 @@ def test_saved_failing_scenarios_from_random_testing_no_longer_violate_an_invari
         assert run(FOUND[name], database).violations == []
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("is_restored", [False, True], ids=["live", "restored"])
 @pytest.mark.parametrize("fault", ["lose", "reject", "missing"])
 def test_every_action_on_held_rejections_works_after_the_retry_of_the_oldest_has_failed(

@@ -127,6 +127,7 @@ def given_fields(value: Any) -> Any:
     return value.model_dump(exclude_unset=True) if isinstance(value, BaseModel) else value
 
 
+@pytest.mark.slow
 async def test_enqueued_arguments_reach_the_function_with_the_same_type_value_and_unset_fields(
     app_db: AppDb,
 ) -> None:
@@ -200,6 +201,7 @@ def open_incidents(db: AppDb) -> list[str]:
         )
 
 
+@pytest.mark.slow
 async def test_work_whose_arguments_do_not_fit_a_new_signature_stays_pending_with_an_incident(
     app_db: AppDb,
 ) -> None:
@@ -245,6 +247,7 @@ async def test_work_whose_arguments_do_not_fit_a_new_signature_stays_pending_wit
     assert (sorted(called), open_incidents(app_db)) == (["expire", "thank"], [])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("provider", ["acme", "added"])
 @on_postgres
 async def test_an_effect_that_no_release_defines_is_an_incident_after_a_minute(

@@ -93,6 +93,7 @@ def logged_attempts(caplog) -> list[tuple]:
     return [tuple(record.landed[name] for name in names) for record in records]
 
 
+@pytest.mark.slow
 @EACH_WAY
 async def test_a_hook_surrounds_each_attempt_and_the_log_records_about_it(app_db, way, caplog):
     caplog.set_level(logging.INFO, "landed")

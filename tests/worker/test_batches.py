@@ -178,6 +178,7 @@ async def test_what_an_after_commit_listener_enqueues_is_not_lost(app_db, way):
     assert app.rows() == [1, 2, 11, 12]
 
 
+@pytest.mark.slow
 @on_postgres
 async def test_tenants_with_few_tasks_share_one_turn(app_db):
     shop = TenantShop(app_db.url)
@@ -262,6 +263,7 @@ async def test_a_key_may_name_fields_of_an_item(app_db):
     assert app.calls == [[Line(1, "a")]]
 
 
+@pytest.mark.slow
 @on_postgres
 async def test_concurrency_counts_batches_across_workers_even_after_a_failure(app_db):
     apps, sizes, running, most = [App(app_db.url) for _ in range(2)], [], set(), [0]
@@ -312,6 +314,7 @@ async def test_tasks_accumulate_while_all_slots_are_busy(app_db):
     assert sizes == [1, 8]
 
 
+@pytest.mark.slow
 @on_postgres
 async def test_the_tasks_of_a_killed_worker_run_alone_and_few_are_held_at_a_time(app_db):
     app, sizes, release = App(app_db.url), [], asyncio.Event()

@@ -26,6 +26,7 @@ async def result_of(value: Any) -> Any:
     return await value if isawaitable(value) else value
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("app_db", "driver"),
     [("sqlite", "asyncpg"), ("postgres", "asyncpg"), ("postgres", "psycopg")],
@@ -141,6 +142,7 @@ async def test_an_immediate_debounced_enqueue_is_not_postponed_by_a_concurrent_d
         assert (app.recorded, states) == ([1], ["cancelled", "pending"])
 
 
+@pytest.mark.slow
 @on_postgres
 async def test_a_debounced_job_sees_every_concurrent_commit_and_never_overlaps_itself(
     app_db: AppDb,

@@ -159,6 +159,7 @@ _LISTENERS = (
 # --- Statement counts, as PostgreSQL sees them
 
 
+@pytest.mark.slow
 @on_postgres
 async def test_the_checkout_scenario_a_job_and_an_enqueue_run_the_documented_number_of_sql_statements(
     app_db: AppDb,
@@ -297,6 +298,7 @@ async def test_a_worker_warns_if_the_worker_engine_pool_is_too_small_for_its_job
 # --- Wake-ups
 
 
+@pytest.mark.slow
 async def test_a_worker_resumes_after_a_retry_backoff_or_rate_limit_without_waiting_for_a_poll(
     app_db: AppDb,
 ):
@@ -320,6 +322,7 @@ async def test_a_worker_resumes_after_a_retry_backoff_or_rate_limit_without_wait
         await until(lambda: len(sent) == 13)
 
 
+@pytest.mark.slow
 @on_postgres
 @pytest.mark.parametrize("driver", ["asyncpg", "psycopg_async", "psycopg", "psycopg2"])
 async def test_an_enqueue_in_another_process_wakes_the_worker_even_after_its_listen_connection_drops(
@@ -342,6 +345,7 @@ async def test_an_enqueue_in_another_process_wakes_the_worker_even_after_its_lis
     assert app.recorded == [0, 1, 2, 3]
 
 
+@pytest.mark.slow
 @on_postgres
 @pytest.mark.parametrize("driver", ["asyncpg", "psycopg_async"])
 async def test_after_a_database_failover_a_worker_finishes_all_tasks_without_waiting_for_lease_expiry(

@@ -89,6 +89,7 @@ def test_invalid_execution_limits_of_a_function_are_rejected_at_registration(
             LimitedApp(app_db, kind, print, **limits)
 
 
+@pytest.mark.slow
 async def test_the_retry_delay_starts_at_the_backoff_option_and_doubles_up_to_a_cap(app_db):
     async with LimitedApp(app_db, "job", lambda _: 1 / 0, backoff=timedelta(minutes=2)) as app:
         await app.trigger()
@@ -102,6 +103,7 @@ async def test_the_retry_delay_starts_at_the_backoff_option_and_doubles_up_to_a_
             assert ready_us - app_db.app_context.now_us() <= expected_s * 1.25e6
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_async", [False, True])
 async def test_a_job_that_keeps_running_short_queries_is_rolled_back_at_its_timeout(
     app_db, is_async

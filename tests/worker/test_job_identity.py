@@ -118,6 +118,7 @@ class Shop(SampleApp):
         return await self.finish() if reason else response.json()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("app_db", "driver"),
     ASYNC_DRIVERS[:2],
@@ -160,6 +161,7 @@ async def test_the_keys_of_a_handlers_jobs_match_their_pinned_values(app_db: App
     assert keys == ["job_d2e90d41b4c0422e9812a1ef34ad0dd8", "job_8559a4408ef84695bf1d20ff01c3f8ef"]
 
 
+@pytest.mark.slow
 @on_postgres
 async def test_replaying_an_event_repeats_no_effect_without_a_key(app_db: AppDb):
     shop, products = Shop(app_db), [7, 7]
@@ -189,6 +191,7 @@ async def test_replaying_an_event_repeats_no_effect_without_a_key(app_db: AppDb)
         assert len(shop.requested) == 6
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("kind", "options", "outage", "has_run"),
     [
@@ -239,6 +242,7 @@ async def test_by_default_a_failing_task_is_retried_for_three_more_days_after_it
             assert len(runs) == has_run
 
 
+@pytest.mark.slow
 @on_sqlite
 @pytest.mark.parametrize("has_same_arguments", [True, False])
 @pytest.mark.parametrize("kind", ["job", "effect"])
@@ -300,6 +304,7 @@ async def test_a_dry_run_reports_the_job_that_would_replace_a_cancelled_one(app_
         ]
 
 
+@pytest.mark.slow
 @on_postgres
 async def test_a_replay_runs_a_debounced_job_again_and_only_a_key_protects_its_effects(app_db):
     shop = Shop(app_db)
@@ -382,6 +387,7 @@ async def test_a_rejected_key_raises_in_later_and_now_returns_its_result(app_db,
     assert (len(app.requested), app.notes()) == (1, ["committed"])
 
 
+@pytest.mark.slow
 @on_postgres
 async def test_concurrent_calls_of_later_many_with_keys_in_opposite_orders_both_commit(app_db):
     app = SampleApp(app_db)
@@ -413,6 +419,7 @@ async def test_later_many_enqueues_the_other_keys_and_names_the_cancelled_ones(a
     assert sorted(app.notes()) == ["reminded 2", "reminded 4"]
 
 
+@pytest.mark.slow
 @KINDS
 @pytest.mark.parametrize("is_deleted", [False, True])
 @pytest.mark.parametrize("first", ["evt_1", "evt_0"])
@@ -450,6 +457,7 @@ async def test_a_replay_repeats_a_cancelled_key_silently_and_a_new_event_is_park
         assert "KeyEndedError" in str(await shop.incidents())
 
 
+@pytest.mark.slow
 @KINDS
 @on_postgres
 async def test_a_replay_that_cancels_a_key_and_enqueues_it_again_does_not_lose_it(app_db, kind):
@@ -468,6 +476,7 @@ async def test_a_replay_that_cancels_a_key_and_enqueues_it_again_does_not_lose_i
         assert "KeyEndedError" in str(await shop.incidents())
 
 
+@pytest.mark.slow
 @KINDS
 @pytest.mark.parametrize("key", [None, "{event}"])
 @on_postgres
@@ -504,6 +513,7 @@ async def test_a_replay_opens_an_incident_if_an_older_event_has_cancelled_its_ti
         assert "KeyEndedError" in str(await shop.incidents())
 
 
+@pytest.mark.slow
 @KINDS
 @on_postgres
 async def test_a_replay_keeps_a_timer_that_its_handler_starts_before_it_cancels_the_old_one(
@@ -533,6 +543,7 @@ async def test_a_replay_keeps_a_timer_that_its_handler_starts_before_it_cancels_
         assert "call cancel first" in str(await shop.incidents())
 
 
+@pytest.mark.slow
 @KINDS
 @on_postgres
 async def test_a_replay_does_not_report_a_timer_that_an_earlier_replay_has_replaced(app_db, kind):

@@ -8,6 +8,8 @@ import pytest
 
 from tests.worker.virtual_time import Fleet
 
+pytestmark = pytest.mark.slow
+
 EACH_KIND = pytest.mark.parametrize("kind", ["def", "async def"])
 
 

@@ -10,6 +10,8 @@ from sqlalchemy import select
 from landed.db.tables import incidents
 from tests.worker.virtual_time import Fleet
 
+pytestmark = pytest.mark.slow
+
 
 async def lose_workers(fleet: Fleet, count: int) -> None:
     """Start workers one after another, and kill each when it has started a task."""

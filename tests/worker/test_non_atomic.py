@@ -99,6 +99,7 @@ async def test_a_running_job_is_neither_cancelled_nor_rescheduled(app_db, way, r
     assert app.notes() == ["enqueued", "started"]
 
 
+@pytest.mark.slow
 async def test_an_overdue_handler_lets_later_webhooks_about_its_object_start(app_db, release):
     app = Shop(app_db)
 
@@ -118,6 +119,7 @@ async def test_an_overdue_handler_lets_later_webhooks_about_its_object_start(app
     assert app.notes() == ["evt_2", "evt_1"]
 
 
+@pytest.mark.slow
 async def test_a_debounced_job_that_has_failed_permanently_does_not_block_later_calls(app_db):
     app = Shop(app_db)
     errors = [ValueError()]

@@ -13,6 +13,8 @@ from landed import Tenants
 from landed.db.tables import tasks
 from tests.worker.virtual_time import Fleet
 
+pytestmark = pytest.mark.slow
+
 HELD_BACK = "held back by calls that do not end"
 FOREVER_S = 3000
 LARGE_POOL = 100
@@ -89,7 +91,6 @@ def test_successes_of_its_function_earn_a_waiting_task_one_more_thread(
     simulate(scenario, timeout=2, backoff=1)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("kind", "is_computing", "pool_size", "threads"),
     [
@@ -183,7 +184,6 @@ def test_calls_that_end_soon_after_their_timeout_delay_a_healthy_task_little(sim
     simulate(scenario, timeout=2)
 
 
-@pytest.mark.slow
 def test_a_hang_of_three_minutes_opens_no_incident_with_the_default_timeout(simulate):
     async def scenario(fleet: Fleet) -> None:
         await fleet.start()
@@ -198,7 +198,6 @@ def test_a_hang_of_three_minutes_opens_no_incident_with_the_default_timeout(simu
     simulate(scenario)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("simulate", "kind", "backlog"),
     [
@@ -249,7 +248,6 @@ def test_tenants_whose_calls_hang_stall_only_themselves(simulate, kind, backlog)
     )
 
 
-@pytest.mark.slow
 def test_held_back_effects_open_an_incident_and_are_sent_after_a_restart(simulate):
     async def scenario(fleet: Fleet) -> None:
         fleet.computing.update(range(8))
@@ -317,7 +315,6 @@ def test_work_that_another_worker_runs_opens_no_incident(simulate):
     simulate(scenario, timeout=2, backoff=600, pool_size=16)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("is_embedded", [False, True])
 def test_liveness_fails_only_in_a_separate_worker_that_has_run_nothing(simulate, is_embedded):
     async def scenario(fleet: Fleet) -> None:
@@ -337,7 +334,6 @@ def test_liveness_fails_only_in_a_separate_worker_that_has_run_nothing(simulate,
     simulate(scenario, timeout=2)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("lifetime_s", "state"), [(70, "parked"), (20, "pending")])
 def test_retries_end_if_only_restarts_stop_the_threads_of_a_task(simulate, lifetime_s, state):
     async def scenario(fleet: Fleet) -> None:

@@ -19,6 +19,8 @@ from tests.support.internals import audit_log
 from tests.support.sample_app import SampleApp, until
 from tests.worker.test_dispatcher import App
 
+pytestmark = pytest.mark.slow
+
 
 async def request(app: App | SampleApp, path: str, **body: str) -> httpx.Response:
     transport = httpx.ASGITransport(app.landed.asgi(auth=lambda _: Operator("ann")))

@@ -57,6 +57,7 @@ async def run_at(app: SampleApp, *moments: datetime) -> None:
         await new_worker(app, lambda moment=moment: moment).run_until_idle()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("app_db", "start"),
     [
@@ -103,6 +104,7 @@ async def test_three_crashing_workers_run_each_cron_tick_once_across_a_daylight_
     assert crashes
 
 
+@pytest.mark.slow
 @on_sqlite
 @pytest.mark.parametrize(("run_missed", "count"), [(False, 1), (True, 120), (None, 120)])
 async def test_run_missed_decides_whether_a_cron_job_runs_the_latest_or_all_missed_ticks(
@@ -170,6 +172,7 @@ class Clinic(SampleApp):
             return getattr(self.remind, method)(db, *args, **kwargs)
 
 
+@pytest.mark.slow
 async def test_a_pending_job_is_moved_earlier_or_later_even_after_it_was_claimed(app_db):
     async with Clinic(app_db) as app:
         app.later("earlier", after=3 * DAY)

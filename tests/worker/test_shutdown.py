@@ -20,6 +20,8 @@ from tests.worker.test_non_atomic import Shop
 from tests.worker.test_transactions import EACH_WAY
 from tests.worker.virtual_time import Fleet
 
+pytestmark = pytest.mark.slow
+
 SEPARATE: dict = {}
 EMBEDDED = {"is_embedded": True}
 on_sqlite = pytest.mark.parametrize("simulate", ["sqlite"], indirect=True)
@@ -187,7 +189,6 @@ async def test_an_atomic_job_that_is_cut_off_is_rolled_back_and_can_run_again_at
     assert app.notes() == ["enqueued", "enqueued", "run 1", "run 2"]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
 async def test_a_job_that_is_cut_off_cannot_commit_on_a_connection_from_the_applications_creator(
     app_db,

@@ -50,6 +50,7 @@ def count_tasks(db: AppDb) -> int:
     return scalar(db, "SELECT count(*) FROM landed.landed_tasks")
 
 
+@pytest.mark.slow
 async def test_a_thread_takes_the_next_task_while_the_event_loop_is_blocked(app_db):
     app = create_app(app_db)
     threads = []
@@ -110,6 +111,7 @@ async def test_a_thread_is_reused_only_after_a_clean_success(app_db, monkeypatch
     await until(lambda: not later[0].is_alive())  # it ends with its worker
 
 
+@pytest.mark.slow
 async def test_tenants_share_no_thread_and_their_idle_threads_do_not_accumulate(
     app_db, monkeypatch
 ):
@@ -132,6 +134,7 @@ async def test_tenants_share_no_thread_and_their_idle_threads_do_not_accumulate(
     assert {len(tenants) for tenants in tenants_by_thread.values()} == {1}
 
 
+@pytest.mark.slow
 async def test_the_wait_for_a_slot_does_not_count_toward_the_timeout(app_db, monkeypatch):
     monkeypatch.setattr(atomic_caller, "_GRACE_S", 0)
     app = create_app(app_db)

@@ -44,6 +44,7 @@ class BurstApp(App):
         await drained(db, worker)
 
 
+@pytest.mark.slow
 async def test_bursts_reuse_connections_and_leave_the_whole_pool_to_requests(app_db, monkeypatch):
     monkeypatch.setattr(spare_connections, "_KEEP_S", NEVER_S)
     app = BurstApp(app_db.url)
@@ -112,6 +113,7 @@ async def test_the_spare_connections_of_a_disposed_pool_are_closed(app_db):
         await until(lambda: all(connection.is_closed() for connection in opened))
 
 
+@pytest.mark.slow
 async def test_an_idle_worker_returns_its_spare_connections(app_db):
     app = BurstApp(app_db.url)
     async with app.started(), app.working() as worker:
@@ -119,6 +121,7 @@ async def test_an_idle_worker_returns_its_spare_connections(app_db):
         await until(lambda: app.engine.pool.checkedout() == 0)
 
 
+@pytest.mark.slow
 async def test_a_follow_up_starts_without_a_poll_while_a_backlog_waits(app_db, monkeypatch):
     monkeypatch.setattr(slots, "_QUICK_S", 0)  # a quick task would make room for a refill
     app = App(app_db.url)

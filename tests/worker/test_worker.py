@@ -178,6 +178,7 @@ def _settled(db) -> int:
         return conn.execute(query).scalar_one()
 
 
+@pytest.mark.slow
 async def test_a_worker_executes_every_effect_once_despite_lost_responses_and_api_errors(app_db):
     faults = ["lose", "drop", "status:429", "", "half", "status:409"] * 3
     with serve_fake_api(faults=deque(faults)) as fake_api:

@@ -29,6 +29,8 @@ from tests.effects.generated.providers import Provider
 from tests.support import forked
 from tests.support.databases import DIGEST_KEY, AppDb
 
+pytestmark = pytest.mark.slow
+
 SEEDS = [int(seed) for seed in os.environ.get("LANDED_TEST_SEEDS", "1,2,3").split(",")]
 SHORT_TIMEOUT_S = 2.0
 WORKER = "from tests.effects.generated.worker import main; main()"

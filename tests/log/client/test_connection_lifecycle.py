@@ -96,6 +96,7 @@ def _cancel_then_deliver(node, pool, waiter):
     deliver_now(node, pool)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("race", [_deliver_then_cancel, _cancel_then_deliver])
 async def test_a_cancelled_waiters_connection_goes_to_the_next_waiter(race):
     node = ScriptedNode(default=hold())

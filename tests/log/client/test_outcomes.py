@@ -254,6 +254,7 @@ async def test_a_timeout_raises_a_different_error_while_connecting_queued_or_awa
         assert now() - began == pytest.approx(1.0, abs=0.01)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("code", [*TABLE, 12_345])
 async def test_a_nodes_error_code_decides_if_a_writes_outcome_is_unknown_but_always_rejects_a_read(
     code,

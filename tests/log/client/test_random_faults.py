@@ -157,6 +157,7 @@ async def check_health(pool, node):
     assert (stats(pool).idle, stats(pool).pending) == (4, 0)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("depth", [1, 8])
 def test_under_random_network_faults_the_pool_leaks_no_connection_and_reports_correct_outcomes(
     depth,

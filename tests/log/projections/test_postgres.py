@@ -114,6 +114,7 @@ async def test_a_concurrent_reader_sees_a_projections_version_and_stored_result_
         assert reads > 1
 
 
+@pytest.mark.slow
 @pytest.mark.real_loop
 async def test_replicas_that_project_the_same_events_concurrently_store_equal_rows_without_deadlock(
     postgres_url: str,

@@ -41,6 +41,7 @@ def test_every_log_request_is_unchanged_after_encoding_and_decoding(sent, correl
     assert take_request(bytearray(frame(operation, body, version=3)))[:2] == (request, correlation)
 
 
+@pytest.mark.slow
 @relaxed
 @given(any_success, correlations)
 def test_every_successful_log_response_is_unchanged_after_encoding_and_decoding(sent, correlation):

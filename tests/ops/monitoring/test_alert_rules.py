@@ -39,6 +39,7 @@ def rules(tmp_path, capsys) -> Path:
     return path
 
 
+@pytest.mark.slow
 def test_the_prometheus_alert_rules_are_valid_and_pass_their_promtool_unit_tests(rules):
     promtool("check", "rules", rules)
     promtool("test", "rules", shutil.copy(CASES, rules.parent))

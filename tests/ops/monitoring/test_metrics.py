@@ -76,6 +76,7 @@ async def serving(landed: Landed, app: FastAPI | None = None) -> AsyncIterator[h
 def direct(db: Session) -> None: ...
 
 
+@pytest.mark.slow
 async def test_every_prometheus_metric_has_the_expected_value_after_sample_requests_webhooks_and_tasks(
     app_db,
 ):
@@ -297,6 +298,7 @@ async def test_a_metrics_scrape_blocked_by_a_table_lock_times_out_and_releases_i
             assert shop.landed.runtime.engine.pool.checkedout() == 0
 
 
+@pytest.mark.slow
 @on_postgres
 async def test_a_scrape_is_not_compiled(app_db):
     """Nor does it read at SERIALIZABLE, where it would conflict with the application."""
@@ -348,6 +350,7 @@ async def test_probes_of_a_hanging_database_time_out_and_share_one_query(app_db,
     assert len(set(hanging)) <= 2
 
 
+@pytest.mark.slow
 @on_sqlite
 async def test_a_worker_serves_metrics_on_its_own_port_and_reports_not_ready_during_shutdown(
     app_db, capsys

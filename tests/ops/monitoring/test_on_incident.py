@@ -46,6 +46,7 @@ def shop(app_db):
     return BrokenShop(app_db.url)
 
 
+@pytest.mark.slow
 async def test_a_bug_pages_once_and_again_if_it_returns(shop):
     await shop.fail(range(12))
     assert await shop.deliver_pages() == [12]

@@ -20,6 +20,8 @@ from tests.outbox.test_publisher import Bus
 from tests.support.databases import AppDb, on_postgres
 from tests.support.sample_app import SampleApp
 
+pytestmark = pytest.mark.slow
+
 DATABASES = ["postgres"]
 
 

@@ -24,8 +24,6 @@ from tests.ops.restores.shop import SECRET, Shop, command, listed_incidents, now
 from tests.support.internals import RetryTransactionError, run, tables
 from tests.support.pages import Page
 
-pytestmark = pytest.mark.slow
-
 ON_SQLITE = pytest.mark.parametrize("database", ["sqlite"], indirect=True)
 WEBHOOK_SECRET = "whsec_MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY="
 ON_POSTGRES = pytest.mark.parametrize("database", ["postgres"], indirect=True)
@@ -41,6 +39,7 @@ async def lose(database, provider, enqueue=lambda shop: shop.order("a"), **optio
     return backup
 
 
+@pytest.mark.slow
 async def test_the_restore_command_has_a_dry_run_marks_effects_unknown_and_audits_each_run(
     database, provider, monkeypatch, capsys
 ):
@@ -72,6 +71,7 @@ async def test_the_restore_command_has_a_dry_run_marks_effects_unknown_and_audit
         invariants(shop.landed)
 
 
+@pytest.mark.slow
 @ON_SQLITE
 async def test_the_restore_command_finishes_although_a_worker_conflicts_with_every_batch(
     database, provider, monkeypatch
@@ -88,6 +88,7 @@ async def test_the_restore_command_finishes_although_a_worker_conflicts_with_eve
     assert command(database.url, "--yes")["unknown"] == expected
 
 
+@pytest.mark.slow
 @ON_SQLITE
 async def test_after_a_restore_an_effect_whose_key_may_have_expired_at_the_api_is_not_resent(
     database, provider
@@ -100,6 +101,7 @@ async def test_after_a_restore_an_effect_whose_key_may_have_expired_at_the_api_i
         assert (provider.twice(), shop.incidents()["key_expired"]) == ([], 2)
 
 
+@pytest.mark.slow
 @ON_SQLITE
 async def test_a_broker_message_redelivered_after_a_restore_does_not_repeat_its_effect(
     database, provider
@@ -133,6 +135,7 @@ async def test_a_broker_message_redelivered_after_a_restore_does_not_repeat_its_
         assert shop.incidents() == {"unknown_outcome": 1}
 
 
+@pytest.mark.slow
 @ON_SQLITE
 async def test_the_outcome_of_an_effect_whose_row_a_restore_removed_is_logged(
     database, provider, caplog
@@ -175,6 +178,7 @@ async def test_a_detected_restore_pauses_effects_until_an_operator_responds(
         assert registry.get_sample_value(*paused) == 0
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("database", ["sqlite", "postgres"], indirect=True)
 async def test_a_running_worker_repeats_no_effect_even_before_it_detects_a_restore(
     database, provider
@@ -210,6 +214,7 @@ async def test_a_running_worker_repeats_no_effect_even_before_it_detects_a_resto
     assert not provider.twice()
 
 
+@pytest.mark.slow
 @ON_SQLITE
 async def test_after_a_restore_an_effect_that_may_have_run_cannot_be_cancelled_replaced_or_expired(
     database, provider
@@ -231,6 +236,7 @@ async def test_after_a_restore_an_effect_that_may_have_run_cannot_be_cancelled_r
         assert states == [("unknown",)] * 4
 
 
+@pytest.mark.slow
 @ON_SQLITE
 async def test_after_a_restore_only_effects_whose_original_idempotency_key_is_known_are_looked_up(
     database, provider
@@ -251,6 +257,7 @@ async def test_after_a_restore_only_effects_whose_original_idempotency_key_is_kn
     assert (requested, provider.twice()) == (["a"], [])
 
 
+@pytest.mark.slow
 @ON_SQLITE
 async def test_restore_with_suspect_for_marks_effects_of_requests_retried_in_that_period_as_unknown(
     database, provider
@@ -268,6 +275,7 @@ async def test_restore_with_suspect_for_marks_effects_of_requests_retried_in_tha
         assert (provider.twice(), shop.incidents()) == ([], {"unknown_outcome": 3})
 
 
+@pytest.mark.slow
 @ON_SQLITE
 @pytest.mark.parametrize("is_restarted", [True, False])
 async def test_a_cron_job_that_reruns_ticks_lost_in_a_restore_does_not_repeat_its_effect(
@@ -299,6 +307,7 @@ async def test_a_cron_job_that_reruns_ticks_lost_in_a_restore_does_not_repeat_it
         assert shop.incidents() == {"unknown_outcome": 1}
 
 
+@pytest.mark.slow
 @ON_SQLITE
 async def test_after_a_restore_a_worker_with_an_old_cron_expression_makes_no_other_skip_a_tick(
     database, provider
@@ -330,6 +339,7 @@ async def test_after_a_restore_a_worker_with_an_old_cron_expression_makes_no_oth
     assert ticks == [1]
 
 
+@pytest.mark.slow
 @ON_SQLITE
 async def test_a_delayed_effect_of_a_repeated_job_is_sent_if_it_was_not_due_before_the_restore(
     database, provider
@@ -357,6 +367,7 @@ async def test_a_delayed_effect_of_a_repeated_job_is_sent_if_it_was_not_due_befo
     assert provider.executed == {("mail", "a"): 1}
 
 
+@pytest.mark.slow
 async def test_fence_versions_assigned_after_a_restore_exceed_those_already_sent(
     database, provider
 ):
@@ -389,6 +400,7 @@ async def test_fence_versions_assigned_after_a_restore_exceed_those_already_sent
     assert len(versions) == 4
 
 
+@pytest.mark.slow
 @ON_SQLITE
 @pytest.mark.parametrize("has_open_work", [False, True])
 async def test_a_copied_sqlite_file_is_treated_as_a_restore_only_if_it_has_unfinished_work(
@@ -402,6 +414,7 @@ async def test_a_copied_sqlite_file_is_treated_as_a_restore_only_if_it_has_unfin
         assert shop.incidents()["database_restored"] == has_open_work
 
 
+@pytest.mark.slow
 @ON_SQLITE
 async def test_a_restore_is_still_detected_after_a_startup_that_failed_to_commit(
     database, provider
@@ -421,6 +434,7 @@ async def test_a_restore_is_still_detected_after_a_startup_that_failed_to_commit
         assert (shop.incidents()["database_restored"], provider.twice()) == (1, [])
 
 
+@pytest.mark.slow
 @ON_SQLITE
 @pytest.mark.parametrize(
     ("arguments", "message"),
@@ -439,6 +453,7 @@ async def test_the_restore_command_fails_with_a_message_for_invalid_options(
     assert message in capsys.readouterr().err
 
 
+@pytest.mark.slow
 @ON_SQLITE
 async def test_the_guides_stable_key_example_sends_the_same_idempotency_key_after_a_restore(
     database, provider
@@ -461,6 +476,7 @@ async def test_the_guides_stable_key_example_sends_the_same_idempotency_key_afte
     assert keys == [keys[0]] * 2
 
 
+@pytest.mark.slow
 @ON_SQLITE
 @pytest.mark.parametrize("is_paused", [True, False])
 async def test_after_a_restore_the_dashboard_cannot_cancel_an_effect_that_may_have_run(
@@ -483,6 +499,7 @@ async def test_after_a_restore_the_dashboard_cannot_cancel_an_effect_that_may_ha
         assert shop.rows(select(tables.effects.c.state)) == [("pending",)] * 4
 
 
+@pytest.mark.slow
 async def test_a_dashboard_started_before_a_restore_cannot_cancel_work_that_may_have_been_sent(
     database, provider
 ):
@@ -508,6 +525,7 @@ async def test_a_dashboard_started_before_a_restore_cannot_cancel_work_that_may_
         assert ["restored" in (result["error"] or "") for result in results] == [True] * 5
 
 
+@pytest.mark.slow
 @ON_POSTGRES
 @pytest.mark.parametrize(
     "sender",
@@ -552,6 +570,7 @@ async def test_after_a_restore_effects_of_undated_webhooks_wait_until_an_operato
         assert provider.executed.total() == 3
 
 
+@pytest.mark.slow
 @ON_SQLITE
 @pytest.mark.parametrize("status", [404, 401], ids=["held", "parked"])
 async def test_after_a_restore_no_incident_claims_that_a_retryable_effect_was_not_executed(
@@ -585,6 +604,7 @@ async def test_after_a_restore_no_incident_claims_that_a_retryable_effect_was_no
                 send.options(replaces=7).later(db, 8)
 
 
+@pytest.mark.slow
 @ON_SQLITE
 async def test_after_a_restore_an_effect_that_raised_has_no_one_step_retry(database, provider):
     def release():
@@ -615,6 +635,7 @@ async def test_after_a_restore_an_effect_that_raised_has_no_one_step_retry(datab
     assert offered() == {"mark-succeeded", "mark-failed", "discard"}
 
 
+@pytest.mark.slow
 @ON_POSTGRES
 async def test_a_copy_in_the_same_cluster_blocks_sending_before_the_next_check(database, provider):
     """The server, the tables' OIDs and the counter are the same."""

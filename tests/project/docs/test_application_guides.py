@@ -40,6 +40,7 @@ async def test_the_example_of_a_fence_runs(shop):
         assert save.await_count == 1
 
 
+@pytest.mark.slow
 async def test_the_vendor_sdk_examples_run(shop):
     page = Page("docs/guides/vendor-sdks.md", **shop.names)
     await page.run("api.stripe.v1.refunds.create(")
@@ -102,6 +103,7 @@ def register_set_plan(shop, **options):
     return set_plan
 
 
+@pytest.mark.slow
 async def test_the_tombstone_example_blocks_a_timed_out_effect_so_that_the_next_effect_succeeds(
     shop,
 ):

@@ -182,6 +182,7 @@ def effects_page(shop) -> Page:
     return page
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("outcomes", "state"),
     [
@@ -202,6 +203,7 @@ def test_the_refund_example_records_its_outcome(shop, effects_page, outcomes, st
         assert sent == [("/v1/refunds", b"payment_intent=pi_1")] * len(outcomes)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "args", "requests", "succeeded"),
     [
@@ -221,6 +223,7 @@ def test_only_the_examples_that_allow_it_resend_after_a_lost_response(
         assert (len(harness.requests), effect.get_sync(7).succeeded) == (requests, succeeded)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("response", "succeeded"),
     [

@@ -69,6 +69,7 @@ def pay_out(shop, page, first_status):
         return len(writes), page["pay_out"].get_sync(7).succeeded
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("status", "succeeded"),
     [("paid", True), ("failed", None), ("pending", None), ("canceled", None)],
@@ -79,6 +80,7 @@ def test_the_lookup_example_finds_a_payout_and_never_resends_it(shop, status, su
     assert pay_out(shop, page, status) == (1, succeeded)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("status", "expected"), [("failed", (2, True)), ("pending", (1, None))])
 def test_the_lookup_example_with_final_after_resends_only_a_failed_payout(shop, status, expected):
     page = Page("docs/guides/ordering.md", **shop.names)

@@ -55,6 +55,7 @@ RECIPES = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("provider", RECIPES)
 async def test_each_recipe_retries_a_lost_response_with_its_key_and_reports_a_decline(
     shop, monkeypatch, provider

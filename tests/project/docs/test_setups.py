@@ -121,6 +121,7 @@ async def test_the_dependency_injection_example_runs(shop):
         assert await shop.column(Order.sku) == ["tea"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("has_lifespan", [False, True])
 def test_the_serverless_example_runs(postgres_cluster, postgres_url, monkeypatch, has_lifespan):
     url = make_url(postgres_url).set(drivername="postgresql+psycopg").render_as_string(False)

@@ -26,6 +26,7 @@ class Payment(Base):
     id: Mapped[int] = mapped_column(primary_key=True)
 
 
+@pytest.mark.slow
 def test_the_harness_examples_pass_one_after_another_on_one_database(monkeypatch):
     spec = spec_from_file_location("shop", ROOT / "examples/tutorial/shop.py")
     monkeypatch.setitem(sys.modules, "shop", shop := module_from_spec(spec))

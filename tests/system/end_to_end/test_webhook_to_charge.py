@@ -71,11 +71,11 @@ async def test_concurrent_and_later_duplicates_of_a_webhook_cause_one_receipt_an
 
 
 CRASHES = {
+    "after the bank acted": "after_request",  # first, so that `make test` runs it
     "before the receipt commits": "before_receipt_commit",
     "after the receipt committed": "after_receipt_commit",
     "after the acknowledgement": "after_acknowledgement",
     "after the publication": "after_message_send",
-    "after the bank acted": "after_request",
 }
 
 

@@ -17,8 +17,9 @@ from landed.testing import deliver, settle
 from tests.system.log.test_postgres_pooler import PGBOUNCER, pooler
 from tests.worker.tenants.shop import CLEAN, TENANTS, Shop, create_tables, stored_notes
 
+pytestmark = pytest.mark.slow
+
 ORDERS = (1, 2, 3)
-slow = pytest.mark.slow
 
 
 class Model:
@@ -82,11 +83,11 @@ async def enqueue_probe(shop: Shop, rng: random.Random) -> None:
 @pytest.mark.parametrize(
     ("style", "driver", "is_pooled"),
     [
-        pytest.param("rls", None, False, marks=slow),
-        pytest.param("search_path", "asyncpg", False, marks=slow),
+        ("rls", None, False),
+        ("search_path", "asyncpg", False),
         ("permanent", None, True),
-        pytest.param("translate", "psycopg", False, marks=slow),
-        pytest.param("permanent", "asyncpg", False, marks=slow),
+        ("translate", "psycopg", False),
+        ("permanent", "asyncpg", False),
     ],
 )
 async def test_interleaved_operations_give_each_tenant_the_same_results_as_running_alone(

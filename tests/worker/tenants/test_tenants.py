@@ -214,6 +214,7 @@ async def test_an_event_with_a_missing_or_malformed_tenant_id_is_quarantined(app
     assert (app.ran, incident["count"]) == ([], len(hostile) + 1)
 
 
+@pytest.mark.slow
 @on_sqlite
 @pytest.mark.parametrize("mistake", ["raises", "selects another", "does not yield", "is missing"])
 async def test_jobs_and_effects_are_parked_without_running_if_their_tenant_cannot_be_activated(
@@ -261,6 +262,7 @@ async def test_an_effect_is_unknown_if_its_tenant_cannot_be_activated_for_the_aw
         assert (await charge.get(7)).state == "unknown"
 
 
+@pytest.mark.slow
 @on_sqlite
 async def test_resolving_an_incident_by_a_key_that_several_tenants_share_requires_the_tenant(
     app, cli
@@ -305,6 +307,7 @@ async def test_one_tenants_effect_version_or_replacement_does_not_affect_another
     assert "globex" in fences[1]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("style", ["rls", "translate", "permanent"])
 async def test_the_test_harness_keeps_tenants_separate_although_they_share_one_transaction(
     empty_postgres, style
@@ -374,6 +377,7 @@ async def test_a_job_that_times_out_does_not_leak_its_tenant_to_later_jobs(empty
     assert set(shop.probes) == {(*CLEAN, None, None)}
 
 
+@pytest.mark.slow
 async def test_the_tenant_guides_cron_webhook_and_api_credentials_examples_work(
     empty_postgres, monkeypatch
 ):

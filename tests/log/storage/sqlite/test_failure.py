@@ -100,6 +100,7 @@ except Exception as error:
 """
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(sys.platform != "linux", reason="limits the size of a file")
 def test_an_os_error_during_commit_is_reported_as_an_unknown_outcome(path: Path) -> None:
     """The file size limit fails a write halfway. It applies to a whole process, hence the child."""

@@ -30,6 +30,7 @@ def find_payloads(folder: Path) -> set[tuple[int, int]]:
     return {(int(number), int(at)) for number, at in re.findall(rb"<(\d+):(\d+)>", data)}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(6))
 async def test_no_file_contains_a_trimmed_or_deleted_payload_after_reclaim(tmp_path, seed):
     """The removals make SQLite move the remaining rows between pages, which leaves copies behind."""

@@ -69,6 +69,7 @@ def run(shop: Shop, command: Callable[..., object], cents: int, key: str) -> int
     return done.state.cents
 
 
+@pytest.mark.slow
 def test_processes_that_send_the_same_transfers_apply_each_once_although_one_is_killed(
     start: Start, shop: Shop, url: str, path: Path
 ) -> None:
@@ -105,6 +106,7 @@ def test_loads_rejections_replays_and_erasures_include_the_changes_of_another_pr
     assert run(shop, issue, 1, "new") == "erased"
 
 
+@pytest.mark.slow
 def test_processes_that_create_a_log_at_once_all_write_to_the_same_one(
     start: Start, url: str
 ) -> None:
@@ -287,6 +289,7 @@ async def test_timestamps_continue_from_those_of_a_process_whose_clock_is_ahead(
     assert [entry.batch.server_ms for entry in page.entries] == [500_000, 500_000, 503_000]
 
 
+@pytest.mark.slow
 def test_a_command_in_an_atexit_function_is_stored(shop: Shop, url: str) -> None:
     """By then, Python's thread pools accept no more work."""
     script = (
