@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import shutil
 from collections import Counter
+from collections.abc import Iterable
 from contextlib import nullcontext, suppress
 from pathlib import Path
 from uuid import UUID, uuid4
@@ -104,7 +105,7 @@ def log_url(tmp_path_factory: pytest.TempPathFactory) -> str:
     return f"sqlite:///{tmp_path_factory.mktemp('log')}/log.sqlite"
 
 
-def run_seeds(seeds: range, folder: Path, log_url: str) -> Counter[str]:
+def run_seeds(seeds: Iterable[int], folder: Path, log_url: str) -> Counter[str]:
     counts: Counter[str] = Counter()
     for seed in seeds:
         device = Device(folder)
@@ -213,25 +214,26 @@ def accept_unlisted_types(patch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.parametrize(
-    ("inject", "symptom"),
+    ("inject", "seed", "symptom"),
     [
-        (authorize_before_the_lookup, "committed, but shown as rejected"),
-        (reject_without_a_journal_entry, "but is committed|committed, but shown as rejected"),
-        (write_the_journal_at_any_version, "committed twice|shown as rejected"),
-        (skip_the_upcasts, "another meaning"),
-        (drop_unknown_fields, "another meaning"),
-        (trust_the_sessions_tenant, "another user, tenant or name|committed twice"),
-        (forget_committed_ids, "committed twice|shown as rejected"),
-        (let_exceptions_escape, "gets no verdict"),
-        (fail_on_an_unreadable_aggregate, "gets no verdict"),
-        (reject_unlisted_types, "no rule explains"),
-        (accept_unlisted_types, "checked in another state"),
+        (authorize_before_the_lookup, 4, "committed, but shown as rejected"),
+        (reject_without_a_journal_entry, 17, "but is committed|committed, but shown as rejected"),
+        (write_the_journal_at_any_version, 10, "committed twice|shown as rejected"),
+        (skip_the_upcasts, 0, "another meaning"),
+        (drop_unknown_fields, 8, "another meaning"),
+        (trust_the_sessions_tenant, 4, "another user, tenant or name|committed twice"),
+        (forget_committed_ids, 4, "committed twice|shown as rejected"),
+        (let_exceptions_escape, 0, "gets no verdict"),
+        (fail_on_an_unreadable_aggregate, 12, "gets no verdict"),
+        (reject_unlisted_types, 17, "no rule explains"),
+        (accept_unlisted_types, 17, "checked in another state"),
     ],
     ids=lambda one: getattr(one, "__name__", ""),
 )
 def test_the_generated_runs_of_a_device_detect_an_injected_bug(
-    inject, symptom, tmp_path, log_url, monkeypatch
+    inject, seed, symptom, tmp_path, log_url, monkeypatch
 ):
+    """The recorded seed comes first. The others run only if a change has altered its steps."""
     inject(monkeypatch)
     with pytest.raises(AssertionError, match=symptom):
-        run_seeds(range(40), tmp_path, log_url)
+        run_seeds([seed, *range(40)], tmp_path, log_url)

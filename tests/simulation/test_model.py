@@ -179,8 +179,17 @@ def test_saved_failing_scenarios_from_random_testing_no_longer_violate_an_invari
         assert run(FOUND[name], database).violations == []
 
 
-@pytest.mark.parametrize("is_restored", [False, True], ids=["live", "restored"])
-@pytest.mark.parametrize("fault", ["lose", "reject", "missing"])
+@pytest.mark.parametrize(
+    ("fault", "is_restored"),
+    [
+        ("lose", False),
+        ("reject", False),
+        ("missing", True),
+        pytest.param("lose", True, marks=pytest.mark.long),
+        pytest.param("reject", True, marks=pytest.mark.long),
+        pytest.param("missing", False, marks=pytest.mark.long),
+    ],
+)
 def test_every_action_on_held_rejections_works_after_the_retry_of_the_oldest_has_failed(
     fault: str, is_restored: bool
 ) -> None:

@@ -88,9 +88,10 @@ def _simulate_fleet(draw_plan: Callable[[int], RunPlan], seed: int) -> dict[str,
     return {one.invariant.replace(" ", "_"): one.message for one in violations}
 
 
-def _simulate_shop(seed: int) -> dict[str, str]:
+def simulate_shop(seed: int, steps: slice = slice(None)) -> dict[str, str]:
+    scenario = generate(seed)
     with open_database("sqlite") as database:
-        return dict(run(generate(seed), database).violations)
+        return dict(run(replace(scenario, steps=scenario.steps[steps]), database).violations)
 
 
 FLEET: Final[Simulation] = partial(_simulate_fleet, _two_replicas)
@@ -99,4 +100,4 @@ POWER_CUTS: Final[Simulation] = partial(_simulate_fleet, _with_power_cuts)
 FOREIGN_WRITER: Final[Simulation] = partial(_simulate_fleet, _beside_a_foreign_writer)
 GUARANTORS: Final[Simulation] = partial(_simulate_fleet, _with_guarantors)
 SLOW_COMMITS: Final[Simulation] = partial(_simulate_fleet, _on_one_slow_aggregate)
-SHOP: Final[Simulation] = _simulate_shop
+SHOP: Final[Simulation] = simulate_shop
