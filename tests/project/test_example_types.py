@@ -38,11 +38,29 @@ def test_every_example_is_in_a_checked_folder() -> None:
     assert [path for folder in FOLDERS for path in list_sources(folder)] == list_sources(EXAMPLES)
 
 
-@pytest.mark.parametrize("folder", FOLDERS, ids=lambda folder: folder.name)
-def test_the_examples_pass_mypy(folder: Path) -> None:
+def group_folders() -> list[list[Path]]:
+    """Return groups of folders without a common module name. Each run of mypy loads all libraries."""
+
+    def list_names(*folders: Path) -> set[str]:
+        paths = [path.relative_to(folder) for folder in folders for path in list_sources(folder)]
+        return {part for path in paths for part in path.with_suffix("").parts}
+
+    groups: list[list[Path]] = [[] for _ in FOLDERS]
+    for folder in FOLDERS:
+        next(group for group in groups if not list_names(*group) & list_names(folder)).append(
+            folder
+        )
+    return [group for group in groups if group]
+
+
+@pytest.mark.timeout(600)
+def test_the_examples_pass_mypy(tmp_path: Path) -> None:
+    """The runs are one test, because parallel runs would each fill the cache."""
     options = ["--config-file=", "--check-untyped-defs", "--warn-unused-ignores"]
     options += ["--disable-error-code=import-untyped", f"--cache-dir={ROOT}/.mypy_cache/examples"]
-    run_checker("mypy", *options, *list_sources(folder), cwd=folder)
+    for group in group_folders():
+        sources = [path for folder in group for path in list_sources(folder)]
+        run_checker("mypy", *options, *sources, cwd=tmp_path)
 
 
 def test_the_examples_pass_pyright(tmp_path: Path) -> None:
