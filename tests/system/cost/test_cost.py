@@ -10,7 +10,7 @@ import pytest
 from landed.cli.app import app
 from landed.dashboard import Dashboard
 from tests.cli.commands import commands
-from tests.system.cost.exceptions import find_exception
+from tests.system.cost.exceptions import EXCEPTIONS, find_exception
 from tests.system.cost.loads import LOADS
 from tests.system.cost.measurement import compare
 from tests.system.cost.operations import COMMANDS, NOT_MEASURED, ROUTES
@@ -34,9 +34,20 @@ def test_frequent_operations_do_not_read_a_backlog(request, database, load):
     check_costs(request, database, load, FREQUENT.fullmatch)
 
 
+def list_cases():
+    """Yield each load on one database, and for ``make long`` on the other.
+
+    A load beside which an exception is measured gets PostgreSQL, which shows whether that is obsolete.
+    """
+    for load in LOADS:
+        has_exception = any(exception.is_measured_beside(load) for exception in EXCEPTIONS)
+        first, second = ("postgres", "sqlite") if has_exception else ("sqlite", "postgres")
+        yield pytest.param(first, load)
+        yield pytest.param(second, load, marks=pytest.mark.long)
+
+
 @pytest.mark.slow
-@pytest.mark.parametrize("load", LOADS)
-@pytest.mark.parametrize("database", ["sqlite", "postgres"])
+@pytest.mark.parametrize(("database", "load"), list(list_cases()))
 def test_twenty_times_the_load_at_most_doubles_the_cost(request, database, load):
     cells = check_costs(request, database, load, lambda _: True)
     if database == "postgres":  # SQLite counts all rows of a table in one step
