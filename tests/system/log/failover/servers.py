@@ -6,6 +6,7 @@ servers therefore stays valid across failovers.
 
 from __future__ import annotations
 
+import atexit
 import os
 import random
 import shutil
@@ -15,7 +16,8 @@ import subprocess
 import tempfile
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
+from functools import cache
 from pathlib import Path
 from typing import Any, Final
 
@@ -94,9 +96,8 @@ class Server:
         return f"host=127.0.0.1 port={self.port} user=postgres dbname=postgres connect_timeout=5"
 
     def initdb(self) -> None:
-        self._directory.run(
-            *("initdb", "-D", str(self._data), "-U", "postgres", "-A", "trust", "-E", "UTF8", "-N")
-        )
+        """Create an empty cluster. All clusters of one test process have the same system identifier."""
+        subprocess.run(["cp", "-a", _create_template(), self._data], check=True, timeout=READY_S)
 
     def copy(self, primary: Server, *, is_standby: bool = True) -> None:
         """Replace this server's data with a copy of a running primary."""
@@ -211,6 +212,17 @@ class Server:
                 + (self._directory.home / f"{self.name}.log").read_text(errors="replace")[-1000:]
             )
             time.sleep(0.02)
+
+
+@cache
+def _create_template() -> Path:
+    """Return the data directory of an empty cluster. Copying it is much faster than ``initdb``."""
+    stack = ExitStack()
+    atexit.register(stack.close)
+    directory = stack.enter_context(server_directory())
+    data = directory.home / "template"
+    directory.run("initdb", "-D", str(data), "-U", "postgres", "-A", "trust", "-E", "UTF8", "-N")
+    return data
 
 
 def _is_alive(process: psutil.Process) -> bool:
