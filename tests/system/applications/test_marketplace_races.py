@@ -190,8 +190,9 @@ async def count_right_summaries(database, runs, *edits):
     return runs
 
 
-async def test_200_payout_runs_send_200_summaries(database):
-    assert await count_right_summaries(database, 200) == 200
+@pytest.mark.parametrize("runs", [12, pytest.param(200, marks=pytest.mark.long)])
+async def test_each_payout_run_sends_one_summary(database, runs):
+    assert await count_right_summaries(database, runs) == runs
 
 
 async def test_a_run_of_two_payouts_loses_its_summary_without_the_lock(database):

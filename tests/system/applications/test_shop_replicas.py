@@ -231,9 +231,16 @@ def url(request, tmp_path) -> str:
     return f"sqlite:///{tmp_path}/log.sqlite"
 
 
-@pytest.mark.parametrize("url", ["sqlite", "postgres"], indirect=True)
-async def test_the_log_and_every_response_equal_a_serial_replay(url):
-    seen: Counter[str] = Counter()
-    for seed in range(2):
-        seen += await run_seed(url, seed)
+@pytest.mark.parametrize(
+    ("url", "seed"),
+    [
+        ("sqlite", 0),
+        ("postgres", 1),
+        pytest.param("sqlite", 1, marks=pytest.mark.long),
+        pytest.param("postgres", 0, marks=pytest.mark.long),
+    ],
+    indirect=["url"],
+)
+async def test_the_log_and_every_response_equal_a_serial_replay(url, seed):
+    seen = await run_seed(url, seed)
     assert seen.keys() == {"kill", "late write committed", "retry", *Fate.__members__}

@@ -80,5 +80,6 @@ def test_the_subscription_tutorial_commands_print_the_documented_output(tmp_path
             deadline = time.monotonic() + 60 * is_query
             while not shows(output := run(command), expected):
                 assert time.monotonic() < deadline, f"$ {command}\n{output}"
+                time.sleep(0.1)
         assert run("sign_up ann") == (folder / "ann.json").read_text()
         assert run("landed explain provision/2").count(" at hosting, by ") == 1

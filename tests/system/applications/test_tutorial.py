@@ -70,6 +70,7 @@ def follow_tutorial(tmp_path: Path, binaries: Path) -> None:
             deadline = time.monotonic() + 30 * is_query
             while not shows(output := run(command), expected):
                 assert time.monotonic() < deadline, f"$ {command}\n{output}"
+                time.sleep(0.1)
         assert run("landed explain ship/1 --app shop:app").count("enqueued: ship") == 2
         warehouse.terminate()
         requests = sorted(" ".join(line.split()[:2]) for line in warehouse.stdout)
