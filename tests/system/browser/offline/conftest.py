@@ -1,4 +1,4 @@
-"""One shop and two browsers for all tests. Each test runs in Chromium and in Firefox, with a list of its own."""
+"""One shop and two browsers for all tests. By default, a test runs in both, with a list of its own."""
 
 from __future__ import annotations
 

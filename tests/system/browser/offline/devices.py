@@ -23,6 +23,10 @@ ROOT = Path(__file__).parents[4]
 PATIENCE_S = 90.0
 only_chromium = pytest.mark.parametrize("engine", ["chromium"], indirect=True)
 """For a test that needs Chromium's DevTools protocol."""
+firefox_is_long = pytest.mark.parametrize(
+    "engine", ["chromium", pytest.param("firefox", marks=pytest.mark.long)], indirect=True
+)
+"""For a test that only ``make long`` repeats in Firefox, which is much slower."""
 T = TypeVar("T")
 
 

@@ -22,7 +22,7 @@ from tests.simulation.gateway_run import (
     Server,
     View,
 )
-from tests.system.browser.offline.devices import Device, Shop, only_chromium, until
+from tests.system.browser.offline.devices import Device, Shop, firefox_is_long, only_chromium, until
 
 STEPS = 60
 # Each request waits in the page until the test has chosen its outcome.
@@ -157,6 +157,7 @@ def live(
 @pytest.mark.parametrize(
     "seeds", [range(3, 4), pytest.param(range(20), marks=pytest.mark.long)], ids=["one", "many"]
 )
+@firefox_is_long
 def test_each_event_of_a_page_commits_once_with_its_meaning_or_stays_visible(
     seeds, browser, shop, log_url, request
 ):

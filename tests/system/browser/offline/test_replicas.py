@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 from playwright.sync_api import Browser, Page
 
-from tests.system.browser.offline.devices import Device, Shop, until
+from tests.system.browser.offline.devices import Device, Shop, firefox_is_long, until
 
 Begin = Callable[[str], tuple[Page, "Future[Any]"]]
 # The first request is left to the test, and all later ones go to the second replica.
@@ -58,6 +58,7 @@ def begin(browser: Browser, replicas: tuple[Shop, Shop], name: str) -> Iterator[
     ann.context.close()
 
 
+@firefox_is_long
 def test_an_event_commits_once_when_a_slow_replica_writes_it_after_the_browsers_retry(
     replicas, begin, name
 ):
@@ -69,6 +70,7 @@ def test_an_event_commits_once_when_a_slow_replica_writes_it_after_the_browsers_
     assert second.has(name) == ["milk"]
 
 
+@firefox_is_long
 def test_a_slow_replica_cannot_commit_an_event_after_another_replica_has_rejected_it(
     replicas, begin, name
 ):

@@ -12,14 +12,12 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import Error
 
-from tests.system.browser.offline.devices import Device, Engine, Shop, Tab, until
+from tests.system.browser.offline.devices import Device, Engine, Shop, Tab, firefox_is_long, until
 
 Open = Callable[[Path], tuple[Device, Tab]]
 
-# Firefox takes several seconds to start. The generated test also restores its storage.
-pytestmark = pytest.mark.parametrize(
-    "engine", ["chromium", pytest.param("firefox", marks=pytest.mark.long)], indirect=True
-)
+# Firefox takes several seconds to start. A test in test_generated.py also restores its storage.
+pytestmark = firefox_is_long
 
 
 @pytest.fixture

@@ -8,7 +8,7 @@ from uuid import uuid4
 
 import pytest
 
-from tests.system.browser.offline.devices import until
+from tests.system.browser.offline.devices import firefox_is_long, until
 
 
 def test_an_event_saved_offline_survives_its_tab_and_commits_once(shop, device, name):
@@ -59,6 +59,7 @@ def test_a_browser_event_commits_once_when_the_servers_responses_are_lost(shop, 
     ],
     ids=lambda answer: str(answer["status"]) + answer.get("content_type", "")[-4:],
 )
+@firefox_is_long
 def test_a_response_from_a_captive_portal_or_proxy_leaves_the_event_queued(
     shop, device, name, response
 ):
@@ -76,6 +77,7 @@ def test_a_response_from_a_captive_portal_or_proxy_leaves_the_event_queued(
 
 
 @pytest.mark.parametrize("status", [400, 413])
+@firefox_is_long
 def test_a_proxys_refusal_of_a_request_rejects_no_event_of_a_page(shop, device, name, status):
     ann = device()
     tab = ann.tab(name)
@@ -105,6 +107,7 @@ def test_a_rejected_event_blocks_only_its_aggregate_until_the_page_drops_the_eve
     assert shop.has(name) == ["milk", "bread"]
 
 
+@firefox_is_long
 def test_the_on_rejected_callback_can_drop_a_rejected_event_so_that_sending_continues(
     shop, device, name
 ):
@@ -127,6 +130,7 @@ def test_the_on_rejected_callback_can_drop_a_rejected_event_so_that_sending_cont
 
 
 @pytest.mark.parametrize("change", ["forbidden", "barred", "erased"])
+@firefox_is_long
 def test_a_browser_reports_no_rejection_for_a_committed_event_that_a_new_rule_forbids_on_retry(
     shop, device, name, change
 ):
@@ -142,6 +146,7 @@ def test_a_browser_reports_no_rejection_for_a_committed_event_that_a_new_rule_fo
     assert tab.status()["rejected"] == []
 
 
+@firefox_is_long
 def test_an_event_for_a_forbidden_aggregate_is_rejected_while_other_aggregates_sync(
     shop, device, name
 ):
@@ -153,6 +158,7 @@ def test_an_event_for_a_forbidden_aggregate_is_rejected_while_other_aggregates_s
     until(lambda: shop.has(name) == ["milk"])
 
 
+@firefox_is_long
 def test_events_for_a_busy_aggregate_stay_queued_while_other_aggregates_sync(shop, device, name):
     shop.ask("/rules", {"busy": [f"{name}2"]})
     tab = device().tab(name)
@@ -201,6 +207,7 @@ def test_saving_one_event_id_three_times_in_the_browser_queue_commits_one_event(
     assert shop.has(name) == ["milk"]
 
 
+@firefox_is_long
 def test_a_browser_remembers_the_ids_of_its_last_ten_thousand_confirmed_events(shop, device, name):
     tab = device().tab(name)
     tab.page.evaluate(
@@ -218,6 +225,7 @@ def test_a_browser_remembers_the_ids_of_its_last_ten_thousand_confirmed_events(s
     assert shop.has(name)[10_998:] == ["x", "0"], "only the oldest id is forgotten"
 
 
+@firefox_is_long
 def test_saving_to_the_browser_queue_does_not_wait_for_a_hanging_network_request(device, name):
     ann, held = device(), []
     ann.context.route("**/offline/events", lambda route: held.append(route.request))
@@ -233,6 +241,7 @@ def test_saving_to_the_browser_queue_does_not_wait_for_a_hanging_network_request
     ann.context.unroute_all()
 
 
+@firefox_is_long
 def test_the_browser_queue_backs_off_to_few_requests_during_an_hour_offline(device, name):
     ann, tries = device(is_own=True), []
     ann.context.route("**/offline/events*", lambda route: (tries.append(route), route.abort()))
@@ -286,6 +295,7 @@ def test_a_browsers_invalid_event_is_rejected_after_the_events_before_it_commit(
     assert shop.has(name) == ["milk", "bread"]
 
 
+@firefox_is_long
 def test_a_page_can_drop_a_deferred_event_but_not_one_with_an_unknown_outcome(shop, device, name):
     tab = device().tab(name)
     shop.ask("/rules", {"lost": [name]})
@@ -343,6 +353,7 @@ def test_the_browser_queue_refuses_to_save_a_malformed_or_oversized_event(device
     assert tab.status()["waiting"] == 0
 
 
+@firefox_is_long
 def test_a_browser_sends_its_pending_events_after_a_log_restore(shop, device, name, tmp_path):
     tab = device().tab(name)
     tab.save("one")
@@ -364,6 +375,7 @@ def test_a_browser_sends_its_pending_events_after_a_log_restore(shop, device, na
     assert shop.has(name) == ["one", "two"]
 
 
+@firefox_is_long
 def test_a_browser_queue_cannot_be_opened_without_a_user(device):
     errors = (
         device()
@@ -401,6 +413,7 @@ def test_a_browser_queue_rejects_an_unknown_tenant_and_reports_the_users_other_q
     assert elsewhere == [{"tenant": "acme", "storage": "", "waiting": 1}]
 
 
+@firefox_is_long
 def test_a_browsers_events_go_to_another_url_only_if_the_page_says_that_the_gateway_has_moved(
     shop, device, name
 ):
@@ -429,6 +442,7 @@ def test_a_browsers_events_go_to_another_url_only_if_the_page_says_that_the_gate
     until(lambda: shop.has(name) == ["bread", "milk"])
 
 
+@firefox_is_long
 def test_saving_different_content_under_a_rejected_id_throws_in_the_browser(shop, device, name):
     shop.ask("/rules", {"forbidden": ["wine"]})
     tab, id = device().tab(name), str(uuid4())
