@@ -101,7 +101,9 @@ def install(
     app.openapi = lambda: describe_keys(own_openapi())  # type: ignore[method-assign]  # as FastAPI advises
     router.lifespan_context = joined_lifespan
     health_routes = [
-        Route(f"/{path}", partial(_check_health, landed, path)) for path in probes.HEALTH_PATHS
+        # On Python 3.14, old releases of Starlette cannot derive a name from a partial.
+        Route(f"/{path}", partial(_check_health, landed, path), name=f"landed_{path}")
+        for path in probes.HEALTH_PATHS
     ]
     # Ahead of any catch-all route.
     router.routes.insert(0, _LazyMount(router, build_asgi, health_routes))
