@@ -378,7 +378,7 @@ class Contract:
             "payload equality": key and key.payload_equality,
             "key retention": key and key.retention and f"{key.retention:g} s",
             "stored errors": self.stores_errors,
-            "lookup": f"absence is final by {lookup.absence}" if lookup else "none",
+            "lookup": f"yes (proof of absence: {lookup.absence})" if lookup else "none",
             "durable success": "yes" if self.statuses.is_success_durable else "no",
             "unresolved outcomes": f"{self.ambiguity} ({self.ambiguity_reason or 'default'})",
         }

@@ -81,7 +81,7 @@ from landed.worker.store.pauses import parse_scope
 
 _POSITION: Final = (incidents.c.opened_at, incidents.c.incident_id)
 WHY_CHARS_MIN: Final = 3
-REASON_MISSING: Final = "Enter a short reason. It is stored in the audit log with your name."
+REASON_MISSING: Final = "Enter a short reason. It needs three characters or more, and is stored in the audit log with your name."
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

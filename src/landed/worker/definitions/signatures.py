@@ -82,7 +82,11 @@ class ArgumentCodec:
                     f"{e}. Import it in the module of the field's class, outside `if TYPE_CHECKING:`."
                 ) from None
             except (TypeError, ValueError, ConfigurationError) as e:
-                problem = problem or f"cannot be stored as JSON ({describe_conversion_error(e)})"
+                reason = describe_conversion_error(e)
+                problem = (
+                    problem
+                    or f"does not match its annotation, or cannot be stored as JSON ({reason})"
+                )
                 continue
             lost_enum = self._annotation is Any and isinstance(value, Enum)
             if is_same(value, restored) and not lost_enum:
@@ -733,8 +737,9 @@ class Arguments:
             self._signature.bind(**self.decode(json.loads(stored)))
         except TypeError as e:
             return (
-                f"The stored arguments do not match {self._name}({', '.join(self._codecs)}): {e}. Give a new "
-                "parameter a default value, and keep an old one until the waiting work is done"
+                f"The stored arguments do not match {self._name}({', '.join(self._codecs)}): {e}. Deploy a release "
+                "that accepts them. A new parameter needs a default value, and a parameter that was removed "
+                "or rolled back must stay until the waiting work is done"
             )
         return None
 
