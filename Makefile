@@ -73,7 +73,8 @@ $(VENV)/.slow: $(VENV)/.dev
 
 test-slow: $(VENV)/.slow ## The tests that the main suite leaves out, and those in browsers
 	$(PYTEST) -m 'slow and not long'
-	$(PYTEST) -m 'not long' tests/system/browser
+	@# Fewer workers, because each starts its own browsers.
+	$(PYTEST) -n 2 -m 'not long' tests/system/browser
 
 test-deployment: setup ## A deploy, a failover and a restore under load; needs postgresql and pgbouncer
 	$(BIN)/python -m pytest -n 4 -q -o faulthandler_timeout=850 tests/system/deployment
@@ -121,8 +122,9 @@ test-dist: setup dist ## Check the contents of dist/, and run each extra alone i
 test-versions: $(VENV)/.release ## Test Python 3.11 with the lowest dependencies, and 3.14 with the newest; options: ARGS=--help
 	$(BIN)/python -m tools.versions $(ARGS)
 
-test-release: test-deployment test-upgrade test-ordinary test-cluster test-debian-postgres ## What CI leaves out: four rehearsals, a second PostgreSQL, two more version environments
+test-release: test-deployment test-upgrade test-ordinary test-cluster test-debian-postgres ## What CI leaves out: four rehearsals, a second PostgreSQL, two more version environments, more loads
 	$(MAKE) --no-print-directory test-versions ARGS="--only 3.11-newest --only 3.14-lowest"
+	$(PYTEST) -m long tests/system/cost
 
 long: $(VENV)/.slow ## The tests with many more seeds, kills and rows
 	LANDED_TEST_LONG=1 $(PYTEST) --timeout 3600 -o faulthandler_timeout=3500

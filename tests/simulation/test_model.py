@@ -45,8 +45,8 @@ def check(database: str, start: int, seeds: int) -> None:
     [
         ("sqlite", 0, 4),
         ("postgres", 24, 2),
-        pytest.param("sqlite", 4, 14, marks=pytest.mark.slow),
-        pytest.param("postgres", 26, 2, marks=pytest.mark.slow),
+        ("sqlite", 4, 14),
+        ("postgres", 26, 2),
     ],
 )
 def test_randomly_generated_applications_and_faults_violate_no_invariant(
