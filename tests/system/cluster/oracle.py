@@ -125,8 +125,10 @@ class Clients:
     def _post(self, url: str, kind: str, ref: str) -> httpx.Response:
         if kind != "webhook":
             return HTTP.post(f"{url}/{kind}?ref={ref}", headers={"idempotency-key": ref})
-        signed = StandardWebhooks(SECRET).sign("settled", {"ref": ref}, f"event-{ref}")
+        sender = StandardWebhooks(SECRET)
+        signed = sender.sign("settled", {"ref": ref}, f"event-{ref}")
         headers, body = self._webhooks.setdefault(ref, signed)
+        headers = headers | sender.signature(body, f"event-{ref}")  # a signature expires
         return HTTP.post(f"{url}/landed/bank", content=body, headers=headers)
 
 
