@@ -25,6 +25,7 @@ DATABASES = ["postgres"]
 on_each_driver = pytest.mark.parametrize(("app_db", "driver"), ASYNC_DRIVERS, indirect=["app_db"])
 
 
+@pytest.mark.slow
 @on_each_driver
 async def test_an_effects_now_method_waits_for_its_result_and_raises_inside_a_transaction(
     app_db: AppDb, driver: str

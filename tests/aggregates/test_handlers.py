@@ -135,6 +135,7 @@ def test_an_invalid_event_handler_is_rejected_at_registration(app_db):
 # --- Erasure
 
 
+@pytest.mark.slow
 async def test_the_last_events_of_an_erased_aggregate_reach_their_handlers(app_db):
     async with recording(app_db) as cards:
         for cents in (1, 2):

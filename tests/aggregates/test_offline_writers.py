@@ -115,6 +115,7 @@ async def test_history_handlers_and_projections_show_when_a_queued_event_was_sav
         assert sorted(await cards.work_until(6)) == sorted(expected * 2)
 
 
+@pytest.mark.slow
 async def test_a_devices_event_that_names_another_aggregate_is_not_applied(app_db, tmp_path):
     async with projected(app_db) as cards:
         store, (own, other) = cards.store, (cards.cards["own"], cards.cards["other"])

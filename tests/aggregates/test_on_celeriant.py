@@ -380,6 +380,7 @@ def test_doctor_and_readiness_check_the_routing_rule_and_store_nothing(
                 assert execute(shop, "1", issue, 5).state == Card(5)
 
 
+@pytest.mark.slow
 async def test_a_store_that_may_only_read_starts_on_celeriant():
     async with serving() as node, started(node.url) as writer, started(node.url) as reader:
         await writer.store.execute(writer.cards["1"], issue, 5, key=new_key())

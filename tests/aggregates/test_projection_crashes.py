@@ -115,6 +115,7 @@ async def test_deploys_that_interrupt_a_call_do_not_stop_a_projection(app_db):
         assert (release.lines(), release.problems()) == ([("a", 1)], [])
 
 
+@pytest.mark.slow
 @on_postgres
 @pytest.mark.usefixtures("without_confirmation")
 async def test_a_suspected_projection_runs_before_any_job_can_kill_the_worker(app_db, monkeypatch):

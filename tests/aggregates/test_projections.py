@@ -520,6 +520,7 @@ async def test_a_projection_continues_after_the_restore_of_an_erased_upload(app_
         assert release.lines() == [("a", 1), ("c", 3)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_interrupted", [False, True])
 async def test_erasing_an_aggregate_deletes_its_rows_from_the_projection_tables(
     app_db, is_interrupted

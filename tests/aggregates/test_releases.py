@@ -119,6 +119,7 @@ class PaidInEuros(Event, name="paid", upcasts=[lambda old: {"cents": old["cents"
     cents: int
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("paid", "state"), [(Paid, NamedTill), (PaidInEuros, Till)])
 def test_a_snapshot_is_not_used_after_a_new_field_of_the_state_or_an_upcast(deploy, paid, state):
     with deploy(Paid, snapshot_version=1) as release:

@@ -372,6 +372,7 @@ async def test_a_lifespan_records_and_checks_the_names(file_log):
     assert await read_feed(file_log) == feed
 
 
+@pytest.mark.slow
 async def test_a_rejected_release_changes_nothing_in_the_database(app_db, cli):
     async with recording(app_db) as cards:
         await cards.do(redeem, "7", 1)

@@ -160,6 +160,7 @@ def test_a_persistent_journal_retains_no_data_after_landeds_commit(new_shop):
     assert shop.path.with_name("shop.sqlite-journal").read_bytes() == b""
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_started", [False, True])
 @pytest.mark.parametrize("is_async", [False, True])
 @pytest.mark.parametrize("mode", ["delete", "wal"])

@@ -3,6 +3,7 @@
 import asyncio
 from collections import defaultdict
 
+import pytest
 from sqlalchemy import event, text
 
 from landed import Api
@@ -11,6 +12,7 @@ from tests.support.databases import on_postgres
 from tests.support.sample_app import SampleApp
 
 
+@pytest.mark.slow
 async def test_an_effect_counts_against_the_concurrency_limit_until_its_outcome_is_stored_even_at_shutdown(
     app_db, monkeypatch
 ):
@@ -61,6 +63,7 @@ async def test_an_effect_counts_against_the_concurrency_limit_until_its_outcome_
         assert await state_of(fourth) == "confirmed"
 
 
+@pytest.mark.slow
 @on_postgres
 async def test_the_list_of_incidents_leaves_out_one_that_closes_while_it_is_read(app_db):
     app = SampleApp(app_db)

@@ -175,6 +175,7 @@ async def test_an_async_sdk_effect_that_sends_no_post_has_an_unknown_outcome_unl
     assert (states, "POST" in sent) == (["unknown", "unknown", "confirmed"], False)
 
 
+@pytest.mark.slow
 async def test_an_at_most_once_effect_that_posts_outside_its_api_ends_unknown_and_is_not_repeated(
     app,
 ):

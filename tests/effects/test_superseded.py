@@ -38,6 +38,7 @@ async def test_a_newer_success_ends_an_unknown_effect(app_db, options):
     assert app_db.count(incidents) == (not options)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("status", "state"), [(200, "confirmed"), (504, "given_up")])
 async def test_a_superseded_effect_awaits_its_running_attempt(app_db, status, state):
     shop, may_respond = Shop(app_db, contract=FENCE), asyncio.Event()

@@ -165,6 +165,7 @@ def test_an_application_without_its_webhook_secret_is_not_ready(small_shop, monk
     assert "STRIPE_WEBHOOK_SECRET" in caplog.text
 
 
+@pytest.mark.slow
 def test_secrets_and_settings_are_read_from_the_flask_config(small_shop, monkeypatch):
     monkeypatch.setattr(
         "landed._internal.keys._PROCESS_KEYS", [PayloadKeys([])]
@@ -433,6 +434,7 @@ def test_flask_migrate_leaves_landeds_tables_alone(shop, tmp_path, monkeypatch):
     assert re.findall(r"drop_table\('(\w+)", revision.read_text()) == ["obsolete"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("is_atomic", "rows"), [(True, []), (False, ["a"])])
 def test_a_commit_in_a_nested_application_context_is_real_only_without_landeds_transaction(
     small_shop, is_atomic, rows

@@ -558,6 +558,7 @@ async def test_an_inbox_decodes_a_message_before_extracting_its_id_type_and_orde
     assert [(type(event.data), event.data.count) for event in shop.seen] == [(model, 1000)] * 2
 
 
+@pytest.mark.slow
 @on_sqlite
 @pytest.mark.parametrize("message", [packed(1), binary("ce_", "1", packed(1).body, "avro/binary")])
 async def test_a_schema_registry_outage_during_decoding_quarantines_no_message(app_db, message):

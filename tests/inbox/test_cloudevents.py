@@ -110,6 +110,7 @@ def test_a_binary_cloudevent_with_a_header_value_that_is_not_utf_8_is_rejected(s
     assert rejected(binary(subject=sent))
 
 
+@pytest.mark.slow
 @given(
     st.recursive(
         st.none() | st.booleans() | st.integers() | st.text(max_size=5),

@@ -93,6 +93,7 @@ async def deliver_together(shop: Shop, **types: str) -> None:
     assert (await shop.http("POST", "/acme", content=body, headers=headers)).is_success
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("options", [{}, {"order_by": "{id}"}])
 async def test_the_events_of_one_delivery_keep_their_order(shop: Shop, options):
     provider = CloudEvents(f"whsec_{b64encode(KEY).decode()}", name="acme")
@@ -176,6 +177,7 @@ async def test_an_event_keeps_its_place_after_its_worker_has_died(shop: Shop):
     assert keys == [stored.order_key] != [None]
 
 
+@pytest.mark.slow
 async def test_a_pause_holds_up_only_later_events_about_its_objects_and_says_so(shop: Shop):
     add_handlers(shop.stripe, "created", "updated")
     other = shop.landed.webhooks(Stripe(SECRET, name="acme"))
@@ -203,6 +205,7 @@ async def test_a_pause_holds_up_only_later_events_about_its_objects_and_says_so(
     assert "for: stripe.paid, stripe.sibling, stripe.updated." in " ".join(output.split())
 
 
+@pytest.mark.slow
 @on_postgres
 @pytest.mark.parametrize(
     ("options", "data"),

@@ -75,6 +75,7 @@ async def test_the_receiver_responds_only_after_the_receipt_commits(app_db: AppD
         assert (await posting).status_code == 200
 
 
+@pytest.mark.slow
 async def test_an_unstorable_event_does_not_fail_the_other_deliveries_in_its_group_commit(
     app_db: AppDb, monkeypatch
 ):

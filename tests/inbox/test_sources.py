@@ -114,6 +114,7 @@ async def test_an_event_without_a_handler_is_handled_once_after_a_handler_is_dep
         assert [incident["subject"] for incident in await new.incidents()] == ["2"]
 
 
+@pytest.mark.slow
 async def test_in_a_rolling_deploy_the_old_release_enqueues_events_for_the_new_releases_handlers(
     app_db,
 ):
@@ -126,6 +127,7 @@ async def test_in_a_rolling_deploy_the_old_release_enqueues_events_for_the_new_r
         assert new.notes() == ["1"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("new_name", ["apply", "record"])  # before and after "handle"
 async def test_a_process_without_a_renamed_handler_enqueues_events_under_its_new_name(
     app_db, new_name
@@ -202,6 +204,7 @@ async def test_removing_a_handler_that_is_still_deployed_opens_no_incident(app_d
 # --- Times ---
 
 
+@pytest.mark.slow
 async def test_an_event_whose_time_is_out_of_range_is_handled_without_a_time(app_db):
     times = {
         "0001-01-01T00:00:00+14:00": None,

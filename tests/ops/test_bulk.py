@@ -179,6 +179,7 @@ async def test_a_continued_retry_leaves_out_members_that_failed_again_or_joined_
         assert bank.charged() == [*ORDERS, 8]
 
 
+@pytest.mark.slow
 @on_sqlite
 async def test_a_continued_retry_is_rejected_if_a_member_was_uncommitted_at_its_start(app_db):
     async with Bank(app_db) as bank:

@@ -155,6 +155,7 @@ async def test_a_backfill_deduplicates_like_live_traffic_and_its_dry_run_predict
     }
 
 
+@pytest.mark.slow
 async def test_a_backfill_reports_each_bad_line_and_loses_no_other(shop: Shop):
     def with_header(number: int, value: Any) -> str:
         saved = json.loads(line(number))
@@ -305,6 +306,7 @@ async def wait_for_days(shop: Shop, clock: Clock, *steps: int) -> None:
         await shop.work()  # a new worker begins with a sweep
 
 
+@pytest.mark.slow
 @on_sqlite
 async def test_a_replay_beyond_retention_is_rejected_and_deleted_events_are_no_gap(shop: Shop):
     clock = shop.landed.runtime.clock = Clock()
@@ -418,6 +420,7 @@ def issue(_card: Card) -> list[Issued]:
     return [Issued(100)]
 
 
+@pytest.mark.slow
 @sync_and_async
 async def test_a_dry_run_executes_no_command_of_an_aggregate(shop: Shop, driver):
     store = Store(shop.landed, f"sqlite:///{shop.folder}/log.sqlite")

@@ -318,6 +318,7 @@ async def test_an_abandoned_repeatable_key_opens_no_incident_and_expires(open_sh
         assert shop.starts == {"a": 2}
 
 
+@pytest.mark.slow
 @sync_only
 async def test_the_current_release_decides_whether_a_failed_request_runs_again(open_shop):
     async with open_shop(on_unknown="retry") as repeating, open_shop() as strict:

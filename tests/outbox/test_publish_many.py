@@ -43,6 +43,7 @@ async def test_messages_are_sent_as_those_of_a_loop_are_and_their_ids_are_return
     assert [types[str(id)] for id in ids] == [type for type, _, _ in messages]
 
 
+@pytest.mark.slow
 async def test_each_message_of_a_batch_has_its_own_cause_and_a_replay_adds_none(app_db):
     app, bus, causes = SampleApp(app_db), Bus(), {}
     stock = app.landed.outbox("stock", bus)

@@ -291,6 +291,7 @@ def test_a_broker_outage_opens_an_incident_after_four_minutes(app_db: AppDb, out
         assert app_db.transact(lambda conn: IncidentList(app_db.on(conn)).total()) == count
 
 
+@pytest.mark.slow
 def test_messages_that_keep_failing_share_an_incident_until_they_are_delivered(app_db: AppDb):
     def fail(times: int, *, after_s: int = 0) -> list[str]:
         earlier = update(attempts).values(started_at=attempts.c.started_at - after_s * 1_000_000)

@@ -12,6 +12,7 @@ from tests.support.sample_app import SampleApp
 DATABASES = ["sqlite"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("version", "advice"),
     [("7.14.0", "Write api.post"), ("9.8.0", "Omit `.v1`"), ("12.5.0", None)],

@@ -103,6 +103,7 @@ async def test_a_delay_is_the_same_in_seconds_and_as_a_timedelta(app_db: AppDb, 
     sample_app.sessions.kw["bind"].dispose()
 
 
+@pytest.mark.slow
 async def test_advancing_the_harness_clock_runs_cron_ticks_delayed_jobs_and_publications_in_order(
     app_db: AppDb,
 ):

@@ -156,6 +156,7 @@ def yields_twice(attempt):
     yield
 
 
+@pytest.mark.slow
 @EACH_WAY
 async def test_a_faulty_hook_changes_no_outcome_and_no_write(app_db, way, caplog):
     caplog.set_level(logging.INFO, "landed")

@@ -217,6 +217,7 @@ async def test_a_call_that_is_not_awaited_keeps_its_cause(app_db):
     assert len(causes) == 2
 
 
+@pytest.mark.slow
 @EACH_WAY
 async def test_a_handler_gets_typed_events_that_pass_its_filter_and_a_done_function_results(
     app_db, way

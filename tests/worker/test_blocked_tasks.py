@@ -198,6 +198,7 @@ async def test_housekeeping_consumes_the_changes_of_a_queue_that_no_worker_serve
     assert app_db.count(order_changes) == 0
 
 
+@pytest.mark.slow
 async def test_housekeeping_unblocks_and_logs_only_a_task_without_a_predecessor(
     app_db, stock, stranded_tasks
 ):

@@ -87,6 +87,7 @@ async def test_bulk_enqueuing_jobs_with_later_many_has_the_same_result_as_enqueu
         assert await keyed.get(100) is None
 
 
+@pytest.mark.slow
 @on_postgres
 async def test_concurrent_enqueues_of_a_debounced_job_do_not_block_and_merge_into_one_run(
     app_db: AppDb,

@@ -49,6 +49,7 @@ def release() -> Iterator[threading.Event]:
     event.set()
 
 
+@pytest.mark.slow
 @EACH_WAY
 async def test_a_retry_that_skips_committed_rows_loses_no_job(app_db, way):
     """An id derived from a call's position would give the second job the id of the first."""

@@ -60,6 +60,7 @@ async def test_bursts_reuse_connections_and_leave_the_whole_pool_to_requests(app
         assert app.engine.pool.checkedout() == 0
 
 
+@pytest.mark.slow
 async def test_the_pools_listeners_see_the_context_of_the_job_that_used_a_connection(app_db):
     app = BurstApp(app_db.url)
     tenants = []

@@ -33,6 +33,7 @@ def write(*events: Event, key: AggregateKey = KEY) -> Write:
 # --- round trips ----------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 @relaxed
 @given(any_request, correlations)
 def test_every_log_request_is_unchanged_after_encoding_and_decoding(sent, correlation):
@@ -53,6 +54,7 @@ def test_every_successful_log_response_is_unchanged_after_encoding_and_decoding(
 # --- the fallback decoder agrees with the fast one ------------------------------------------------
 
 
+@pytest.mark.slow
 @relaxed
 @given(st.sampled_from(BODIES), st.data())
 def test_every_alternative_encoding_of_a_log_message_decodes_to_the_same_value(known, data):

@@ -81,6 +81,7 @@ async def change_plan(shop, set_plan, *outcomes):
         return sent, [(await set_plan.get(f"7/{revision}")).state for revision in (1, 2)]
 
 
+@pytest.mark.slow
 async def test_the_ordered_effects_example_retries_the_first_effect_before_sending_the_second(shop):
     page = Page("docs/guides/ordering.md", **shop.names)
     await page.run("idempotency_ttl=")

@@ -194,6 +194,7 @@ async def test_the_two_releases_of_a_rename_read_each_others_events():
         assert spent.state == Card(-5 * count)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("cents", [None, -9, 1])
 @pytest.mark.parametrize("amount", [None, -9, 2, 999])
 def test_no_fields_of_a_client_bypass_the_check_or_break_the_upcast_of_a_rename(cents, amount):

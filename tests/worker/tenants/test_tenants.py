@@ -333,6 +333,7 @@ async def test_the_test_harness_keeps_tenants_separate_although_they_share_one_t
     await shop.close()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("style", "driver"), [("search_path", None), ("translate", "asyncpg")])
 async def test_a_requests_schema_does_not_reach_a_cron_job_in_the_harness(
     empty_postgres, style, driver

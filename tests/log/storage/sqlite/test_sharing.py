@@ -233,6 +233,7 @@ async def test_closing_a_second_log_retains_the_locks_of_the_first_and_leaks_no_
     assert count_descriptors(str(path)) == 0
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("fork", [peer.fork_during_commit, peer.fork_like_uwsgi])
 def test_a_forked_child_shares_the_log_after_its_parent_has_closed_it(
     start: Start, shop: Shop, url: str, fork: Callable[[str], None]
