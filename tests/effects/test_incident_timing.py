@@ -12,7 +12,7 @@ from landed.db.tables import effects, incidents, reconciliations
 from landed.effects import Contract, Fence
 from landed.testing import harness
 from tests.effects.test_next_step import DAY, Shop
-from tests.support.databases import on_sqlite
+from tests.support.databases import LONG_BACKOFF_S, on_sqlite
 
 pytestmark = pytest.mark.slow
 
@@ -139,7 +139,7 @@ async def test_a_fenced_resend_waits_for_the_outcome_of_the_newer_write(app_db, 
 async def test_the_time_before_the_first_check_does_not_count(app_db):
     """Workers may have been down until then. Checks before an operator's retry do not count either."""
     shop = Shop(app_db)
-    charge = shop.effect(backoff=120)  # on a slow machine, a check could otherwise become due early
+    charge = shop.effect(backoff=LONG_BACKOFF_S)
     charge.lookup(find_nothing)
     shop.statuses["/charge/7/0"] = 503
     async with shop:

@@ -20,7 +20,7 @@ from landed.providers import Smtp, Stripe
 from landed.testing import harness
 from tests.effects.test_incident_timing import age_checks
 from tests.effects.test_next_step import DAY, Shop
-from tests.support.databases import on_sqlite
+from tests.support.databases import LONG_BACKOFF_S, on_sqlite
 from tests.support.internals import effects, run
 from tests.support.sample_app import until
 
@@ -274,7 +274,9 @@ async def test_a_deadline_with_a_done_function_replaces_the_default_limit_of_att
 @pytest.mark.parametrize("end", ["deadline without done", "last retry"])
 async def test_an_unknown_outcome_opens_an_incident_when_its_retries_end(app_db, end, has_lookup):
     shop = Shop(app_db)
-    send = shop.effect(on_unknown="retry", retries=1, has_done=end == "last retry")
+    send = shop.effect(
+        on_unknown="retry", retries=1, backoff=LONG_BACKOFF_S, has_done=end == "last retry"
+    )
     if has_lookup:
         send.lookup(lambda api, order, revision: NotFound())
     respond(shop, 500)

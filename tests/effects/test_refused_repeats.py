@@ -17,7 +17,7 @@ from landed.idempotency.contract import Capabilities, describe_capabilities
 from landed.providers import Stripe
 from tests.effects.test_incident_timing import age_checks
 from tests.effects.test_next_step import DAY, Shop
-from tests.support.databases import on_sqlite
+from tests.support.databases import LONG_BACKOFF_S, on_sqlite
 from tests.support.internals import attempts, effects
 
 DECLARED = {"idempotency_ttl": DAY, "checks_key_first": True}
@@ -206,7 +206,7 @@ async def test_a_bare_status_needs_a_record_of_the_first_request(app_db, react, 
     def write(api, order: int):
         return react(api.post("/"), api)
 
-    effect = add_effect(shop, write, fail_on=422)
+    effect = add_effect(shop, write, fail_on=422, backoff=LONG_BACKOFF_S)
     async with shop:
         shop.enqueue(effect, 7)
         await shop.work()
@@ -238,7 +238,7 @@ async def test_a_refusal_before_the_write_is_not_final(app_db):
 async def test_a_refusal_after_the_key_has_expired_is_not_final(app_db):
     shop = Shop(app_db, **DECLARED)
     script(shop, None, 422)
-    effect = shop.effect(fail_on=422, on_unknown="retry", has_done=True)
+    effect = shop.effect(fail_on=422, on_unknown="retry", has_done=True, backoff=LONG_BACKOFF_S)
     async with shop:
         shop.enqueue(effect, 7)
         await shop.work()
@@ -260,7 +260,10 @@ async def test_a_refusal_after_the_key_has_expired_is_not_final(app_db):
 )
 async def test_the_running_release_decides(app_db, before, after, expected):
     old, new = Shop(app_db, **before), Shop(app_db, **after)
-    first, _ = (shop.effect(fail_on=422, on_unknown="retry", has_done=True) for shop in (old, new))
+    first, _ = (
+        shop.effect(fail_on=422, on_unknown="retry", has_done=True, backoff=LONG_BACKOFF_S)
+        for shop in (old, new)
+    )
     script(old, 503)
     script(new, 422)
     async with old:
@@ -405,7 +408,7 @@ STORING = {"idempotency_ttl": DAY, "contract": Contract(stores_errors="all")}
 @pytest.mark.slow
 async def test_another_process_knows_that_a_refusal_was_already_sent_again(app_db):
     old, new = Shop(app_db, **STORING), Shop(app_db, **STORING)
-    first, _ = (shop.effect(fail_on=422) for shop in (old, new))
+    first, _ = (shop.effect(fail_on=422, backoff=LONG_BACKOFF_S) for shop in (old, new))
     script(old, None, 422, 503)
     script(new, 422)
     async with old:

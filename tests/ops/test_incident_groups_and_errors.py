@@ -26,7 +26,7 @@ from landed.providers import Stripe
 from landed.testing import deliver, settle
 from tests.db.test_encryption import PERSON, stored
 from tests.effects.test_incident_timing import age_checks
-from tests.support.databases import AppDb, on_sqlite
+from tests.support.databases import LONG_BACKOFF_S, AppDb, on_sqlite
 from tests.support.internals import attempts, incidents, quarantine, run, tasks
 
 pytestmark = pytest.mark.slow
@@ -36,7 +36,7 @@ Json = dict[str, Any]
 
 
 class Shop:
-    def __init__(self, url: Any, **options: Any) -> None:
+    def __init__(self, url: Any, *, backoff: float | None = None, **options: Any) -> None:
         self.engine = create_engine(url)
         self.sessions = sessionmaker(self.engine)
         self.landed = landed = Landed("tests", self.sessions, **options)
@@ -45,7 +45,7 @@ class Shop:
         self.response: httpx.Response | None = None
         bank = Api("bank", "https://bank.example", transport=httpx.MockTransport(self._bank))
 
-        @landed.effect(bank, key="{order}")
+        @landed.effect(bank, key="{order}", backoff=backoff)
         def charge(api: Any, order: int) -> None:
             api.post(f"/{order}")
 
@@ -196,7 +196,7 @@ async def test_resolving_an_incident_group_skips_an_effect_added_after_the_opera
 async def test_resolving_an_incident_group_skips_an_effect_that_moved_there_after_it_was_viewed(
     app_db: AppDb,
 ) -> None:
-    old, shop = Shop(app_db.url), Shop(app_db.url)
+    old, shop = Shop(app_db.url, backoff=LONG_BACKOFF_S), Shop(app_db.url)
     old.charge.lookup(lambda api, order: 1 / 0)
     async with old.running():
         await old.send(1)

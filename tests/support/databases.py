@@ -30,6 +30,8 @@ T = TypeVar("T")
 
 APP_NAME = "tests"
 DIGEST_KEY = b"the tests' own digest key"
+LONG_BACKOFF_S = 120
+"""For a test that counts its steps. On a slow machine, the default delay ends before ``make_due``."""
 
 on_sqlite = pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
 on_postgres = pytest.mark.parametrize("app_db", ["postgres"], indirect=True)

@@ -71,7 +71,7 @@ class Provider:
 class Shop:
     """A process of the application. Order ids are reused after a restore, and sale names never are."""
 
-    def __init__(self, url, provider, *, driver=None, hours_ago=0, **connect_args):
+    def __init__(self, url, provider, *, driver=None, hours_ago=0, backoff=None, **connect_args):
         self.url, self.provider, self.is_async = url, provider, driver is not None
         self.engine = create_engine(url, connect_args=connect_args)
         use_main_schema(self.engine.dialect)
@@ -88,7 +88,7 @@ class Shop:
             async def send(api, key: str, sale: str):
                 return await api.post(f"/{name}", json={"sale": sale})
 
-            return landed.effect(api, name=name, key="{key}", **options)(send)
+            return landed.effect(api, name=name, key="{key}", backoff=backoff, **options)(send)
 
         self.charge, self.mail = effect(bank, "charge"), effect(post, "mail")
         self.ship = effect(bank, "ship", stable_key=True)

@@ -21,6 +21,7 @@ from landed.outbox import Delivered
 from landed.providers import GitHub, StandardWebhooks
 from landed.testing import invariants
 from tests.ops.restores.shop import SECRET, Shop, command, listed_incidents, now
+from tests.support.databases import LONG_BACKOFF_S
 from tests.support.internals import RetryTransactionError, run, tables
 from tests.support.pages import Page
 
@@ -243,7 +244,7 @@ async def test_after_a_restore_only_effects_whose_original_idempotency_key_is_kn
 ):
     await lose(database, provider, lambda shop: shop.deliver("a", now()))
     command(database.url, "--yes")
-    shop, requested = Shop(database.url, provider), []
+    shop, requested = Shop(database.url, provider, backoff=LONG_BACKOFF_S), []
 
     async def find(api, key: str, sale: str):
         requested.append(key)
