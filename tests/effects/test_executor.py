@@ -111,7 +111,7 @@ async def test_an_attempt_sends_nothing_if_the_commit_that_starts_it_has_an_unkn
             with pytest.raises(StorageError):
                 await acme.executor.run_once()
             monkeypatch.undo()
-            assert acme.hosts.room(100) == 8, "no place is kept for it"
+            assert acme.hosts.available(100) == 8, "no place is kept for it"
             await until(lambda: acme.read_effect(effect_id).state is not EffectState.SENDING)
             assert acme.read_effect(effect_id).state is EffectState.RETRY, (
                 "it is known to be unsent"

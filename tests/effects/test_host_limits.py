@@ -11,7 +11,7 @@ from uuid import uuid4
 import httpx
 import pytest
 
-from landed import Found, NotFound
+from landed import Api, Found, NotFound
 from landed._internal.instrumentation import ignore_event
 from landed.effects.call.host_limits import CONCURRENCY, HostLimiter, Slot
 from landed.effects.rules.states import Ambiguous, Success
@@ -46,6 +46,13 @@ def test_the_circuit_breaker_opens_after_repeated_failures_and_closes_after_a_su
     assert [hosts.reserve_up_to(5), hosts.reserve_up_to(5)] == [1, 0], "one probe at a time"
     hosts.record_outcome(Success(b"", None, "200"))
     assert hosts.reserve_up_to(5) == 5
+
+
+def test_calls_that_fail_together_cause_only_the_shortest_pause():
+    hosts = create_limiter(ManualClock(1_800_000_000_000))
+    for _ in range(hosts.reserve_up_to(CONCURRENCY)):
+        hosts.record_outcome(Ambiguous())
+    assert hosts.paused_for_s() <= 10
 
 
 @pytest.mark.parametrize(("needs_review", "most"), [(True, 30), (False, 200)])
@@ -147,3 +154,55 @@ def test_a_found_call_from_before_an_outage_does_not_shorten_the_pause(age_ms, i
         assert hosts.reserve_up_to(1) == 1
         hosts.record_outcome(Ambiguous("timeout"), needs_review=True)
     assert (hosts.paused_for_s() > 30) == is_long
+
+
+@pytest.fixture
+def charges(app_db):
+    """An effect in a harness. Its provider deduplicates, and responds to negative orders with a 500."""
+    app = SampleApp(app_db)
+    state = SimpleNamespace(sent=[], is_down=False)
+
+    @app.landed.effect(Api("bank", "https://bank.example", idempotency_ttl=86_400), key="{order}")
+    def charge(api, order: int):
+        return api.post("/charges", json=order)
+
+    def respond(request):
+        state.sent.append(int(request.content))
+        return httpx.Response(500 if state.is_down or state.sent[-1] < 0 else 200)
+
+    def enqueue(orders, *, then_s):
+        for order in orders:
+            app.enqueue(charge, order)
+        harness.settle(after=then_s)
+
+    state.enqueue = enqueue
+    with app.sessions.kw["bind"].begin() as conn, harness_sync(app.landed, conn) as harness:
+        harness.respond(charge, respond)
+        yield state
+    asyncio.run(app.__aexit__())
+
+
+def test_a_new_call_overtakes_a_backlog_of_calls_that_always_fail(charges):
+    charges.enqueue(range(-30, 0), then_s=0.001)
+    charges.enqueue([1], then_s=2)
+    first_attempts = list(dict.fromkeys(charges.sent))
+    assert first_attempts.index(1) == WorkerSettings().breaker_after
+
+
+@pytest.mark.slow
+@on_sqlite
+def test_resends_that_always_fail_do_not_delay_a_new_call(charges):
+    charges.enqueue(range(-4, 0), then_s=60)
+    assert len(charges.sent) <= 14, "the circuit breaker pauses the resends"
+    charges.enqueue([1], then_s=0)
+    assert 1 in charges.sent
+
+
+@pytest.mark.slow
+@on_sqlite
+def test_new_calls_that_always_fail_do_not_keep_a_backlog_paused(charges):
+    charges.is_down = True
+    charges.enqueue(range(1, 11), then_s=0.001)
+    charges.is_down = False
+    charges.enqueue(range(-9, 0), then_s=5)
+    assert {*range(1, 11)} <= {*charges.sent}

@@ -5,6 +5,9 @@ A call that is not allowed now stays pending; no limit changes the outcome of an
 An effect's function decides which host it calls, so the host is known only when it sends. Every attempt
 therefore starts with a slot of the API's own host, and exchanges it for a slot of another host when
 it sends there. That keeps one dead customer endpoint from delaying the others behind the same ``Api``.
+
+A request may fail because of its own data, at a healthy host. So a failed resend pauses only resends,
+and the executor takes its probes from both ends of the queue.
 """
 
 from __future__ import annotations
@@ -51,6 +54,7 @@ class _Host:
     failures: int = 0
     opened_ms: float = 0.0
     paused_until_ms: float = 0.0
+    resends_paused_until_ms: float = 0.0
     is_probing: bool = False
     freed: asyncio.Event = field(default_factory=asyncio.Event)
 
@@ -93,10 +97,6 @@ class HostLimiter:
         """Whether repeated failures of calls to the API have tripped the circuit breaker."""
         return self._is_open(self._own_host)
 
-    def room(self, wanted: int) -> int:
-        """Return how many calls the slots and the circuit breaker allow now, up to ``wanted``."""
-        return min(wanted, self._room_at(self._own_host))
-
     async def reserve_for_resend(self) -> bool:
         """Reserve capacity to retry an effect with an unknown outcome, ahead of first attempts.
 
@@ -110,7 +110,7 @@ class HostLimiter:
                         await self._own_host.freed.wait()
         finally:
             self._resends_waiting -= 1
-        return self._reserve(self.room(1)) == 1
+        return self._reserve(min(1, self._room_at(self._own_host, is_resend=True))) == 1
 
     def available(self, wanted: int) -> int:
         """Return how many first attempts could be sent to the API now, up to ``wanted``.
@@ -118,15 +118,14 @@ class HostLimiter:
         Capacity that waiting retries need is not counted. Nothing is reserved.
         """
         free = max(0, self._concurrency - self._own_host.in_flight - self._resends_waiting)
-        return self.room(min(wanted, free))
+        return min(wanted, free, self._room_at(self._own_host))
 
-    def paused_for_s(self) -> float | None:
+    def paused_for_s(self, *, is_resend: bool = False) -> float | None:
         """Return the seconds until the circuit breaker allows the next call.
 
         Return ``None`` if it allows a call now.
         """
-        wait_s = (self._own_host.paused_until_ms - self._now_ms()) / 1000 if self.is_open else 0.0
-        return wait_s if wait_s > 0 else None
+        return self._pause_left_s(self._own_host, is_resend=is_resend) or None
 
     def reserve_up_to(self, wanted: int) -> int:
         """Reserve up to ``wanted`` calls to the API, and return the number reserved."""
@@ -163,13 +162,16 @@ class HostLimiter:
         if slot and host.name:  # the name may come from an argument, so the effect stands for it
             fields["effect_id"] = str(slot.effect_id)
         if isinstance(outcome, Ambiguous | NotSent):
-            host.failures += 1
+            # Calls that fail together do not show that the outage lasts.
+            if needs_review or host.is_probing or not self._is_open(host):
+                host.failures += 1
             if host.failures == settings.breaker_after:
                 host.opened_ms = self._now_ms()
         else:
             if self._is_open(host):
                 self._on_event("api.resumed", fields)
             host.failures = 0
+            host.paused_until_ms = 0.0
         if self._is_open(host):
             doublings = min(host.failures - settings.breaker_after, 16)
             longest_s = min(settings.breaker_max_s, settings.breaker_s * 2**doublings)
@@ -177,7 +179,9 @@ class HostLimiter:
                 outage_s = (self._now_ms() - host.opened_ms) / 1000
                 longest_s = max(longest_s, min(settings.breaker_review_max_s, outage_s))
             pause_s = longest_s * (0.5 + self._rng.random() / 2)
-            host.paused_until_ms = self._now_ms() + pause_s * 1000
+            host.resends_paused_until_ms = self._now_ms() + pause_s * 1000
+            if slot is None or not slot.is_resend:
+                host.paused_until_ms = host.resends_paused_until_ms
             self._on_event("api.paused", {**fields, "seconds": pause_s})
         self._vacate(host, 1)
 
@@ -188,13 +192,13 @@ class HostLimiter:
         if host is not None:
             host.opened_ms = max(host.opened_ms, self._now_ms() - age_ms)
 
-    def is_host_blocked(self, effect_id: UUID) -> bool:
+    def is_host_blocked(self, effect_id: UUID, *, is_resend: bool = False) -> bool:
         """Return whether the host that an effect last called cannot take another request now.
 
         The host is either at its concurrency limit, or paused after repeated failures.
         """
         name = self._host_of.get(effect_id)
-        return name in self._hosts and not self._room_at(self._hosts[name])
+        return name in self._hosts and not self._room_at(self._hosts[name], is_resend=is_resend)
 
     async def move(self, slot: Slot, name: str) -> bool:
         """Move a running attempt's concurrency slot from its current host to the host ``name``.
@@ -209,21 +213,21 @@ class HostLimiter:
             host = self._hosts.get(name) or _Host(name)
             if host is slot.host:
                 return True
-            if slot.admit is not None and not is_admitted and self._room_at(host):
+            room = self._room_at(host, is_resend=slot.is_resend)
+            if slot.admit is not None and not is_admitted and room:
                 is_admitted = await slot.admit(slot.effect_id, name)
                 if not is_admitted:
                     if self._now_ms() >= until_ms:
                         break
                     await asyncio.sleep(_POLL_S)
                 continue
-            if self._room_at(host):
+            if room:
                 _remember(self._hosts, name, host)
                 self._occupy(host, 1)
                 self._vacate(slot.host or self._own_host, 1)
                 slot.host = host
-                self._own_host.failures = (
-                    0  # or its breaker would hold back the calls to other hosts
-                )
+                # Otherwise its breaker would hold back the calls to other hosts.
+                self._own_host.failures = 0
                 self.on_moved()
                 return True
             # Waiting holds the old slot, which stops the executor from claiming more for a busy host.
@@ -242,11 +246,15 @@ class HostLimiter:
     def _is_open(self, host: _Host) -> bool:
         return host.failures >= self._worker_settings.breaker_after
 
-    def _room_at(self, host: _Host) -> int:
+    def _pause_left_s(self, host: _Host, *, is_resend: bool) -> float:
+        until_ms = host.resends_paused_until_ms if is_resend else host.paused_until_ms
+        return max(0.0, until_ms - self._now_ms()) / 1000 if self._is_open(host) else 0.0
+
+    def _room_at(self, host: _Host, *, is_resend: bool = False) -> int:
         room = max(0, self._concurrency - host.in_flight)
         if not self._is_open(host):
             return room
-        if host.is_probing or self._now_ms() < host.paused_until_ms:
+        if host.is_probing or self._pause_left_s(host, is_resend=is_resend):
             return 0
         return min(room, 1)
 
@@ -282,8 +290,15 @@ class Slot:
     """
 
     def __init__(
-        self, limiter: HostLimiter, effect_id: UUID, timeout_s: float, admit: AdmitToHost | None
+        self,
+        limiter: HostLimiter,
+        effect_id: UUID,
+        timeout_s: float,
+        admit: AdmitToHost | None,
+        *,
+        is_resend: bool = False,
     ) -> None:
+        self.is_resend = is_resend
         self.effect_id = effect_id
         self.admit = admit
         self.wait_max_s = min(BUSY_WAIT_S, timeout_s / 10)

@@ -156,7 +156,10 @@ class AttemptRunner:
         """
         is_stored = asyncio.Event()
         on_late = partial(self._on_late_outcome, begun, contract, is_stored)
-        slot = Slot(self._hosts, begun.effect.effect_id, to_seconds(contract.timeout), self._admit)
+        timeout_s = to_seconds(contract.timeout)
+        slot = Slot(
+            self._hosts, begun.effect.effect_id, timeout_s, self._admit, is_resend=is_resend
+        )
         with _trace_attempt(begun) as update_span:
             try:
                 async with self._watch_rate_limit(permit) as on_write:

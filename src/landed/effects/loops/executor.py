@@ -257,6 +257,8 @@ class Executor(ApiLoop[AttemptToSend]):
         """The place of each function in the order of their last starts, from 1."""
         self._recheck_at_s: dict[str, float] = {}
         """When to claim another effect of each function that overdue threads have held back."""
+        self._probe_claims = 0
+        """The claims since the circuit breaker opened."""
         hosts.on_moved = self.on_capacity
 
     def capacity(self) -> claims.ClaimRequest:
@@ -302,6 +304,9 @@ class Executor(ApiLoop[AttemptToSend]):
         Raises:
             StorageError: The transaction failed, or may not have committed. Nothing is sent.
         """
+        if await self._yield_probe_to_newest(batch):
+            self._has_more = True
+            return ()
         turns = self._turns_by_start
         batch = sorted(batch, key=lambda claim: turns.get(claim.function, 0))
         permit = None if self._rate is None else await self._rate.take(len(batch))
@@ -336,6 +341,17 @@ class Executor(ApiLoop[AttemptToSend]):
         if permit is None:
             return items
         return [replace(item, permit=permit) for item in items if item not in late_items]
+
+    async def _yield_probe_to_newest(self, batch: Sequence[claims.Claim]) -> bool:
+        """Give every second probe to the newest effect. Return whether ``batch`` was released for it.
+
+        Otherwise a backlog of requests that fail because of their data would take all probes.
+        """
+        self._probe_claims = self._probe_claims + 1 if self._hosts.is_open else 0
+        # Of three claims, the first is released, the second gets the newest, and the third the oldest.
+        if self._probe_claims % 3 != 1:
+            return False
+        return await self.database.transact(partial(claims.yield_to_newest, claims=batch))
 
     def _move_to_back(self, turns: Mapping[str, int], batch: Sequence[claims.Claim]) -> None:
         """Give the functions of ``batch`` the last turns, because they are starting now."""

@@ -298,8 +298,8 @@ class Reconciler(ApiLoop[claims.Claim]):
             return False
         if (
             mismatch_of(effect, unresolved.definition) is not None
-            or self._hosts.is_host_blocked(effect.effect_id)
-            or self._hosts.paused_for_s() is not None
+            or self._hosts.is_host_blocked(effect.effect_id, is_resend=True)
+            or self._hosts.paused_for_s(is_resend=True) is not None
         ):
             return False
         if not await self._attempt_limits.wait_for_slots(claim, wait_max_s=BUSY_WAIT_S):

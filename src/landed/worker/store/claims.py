@@ -49,6 +49,7 @@ from landed.db.statements import (
     Prepared,
     StatementParts,
     WriteStep,
+    as_bound,
     distinct_pairs,
     run_steps,
 )
@@ -515,6 +516,31 @@ def release(conn: Connection, claims: Sequence[Claim]) -> None:
     """
     if claims:
         _RELEASE.execute(conn, **_lease_parameters(claims))
+
+
+def yield_to_newest(db: AppConnection, claims: Sequence[Claim]) -> bool:
+    """Release claims, and move the newest task of the first one's function ahead of them.
+
+    That task must be due, and never have been claimed. Without one, change nothing and return ``False``.
+    """
+    first = claims[0]
+    due = select(*tasks.c["task_id", "claims"]).where(
+        tasks.c.queue == first.queue, tasks.c.function == first.function, is_due(as_bound(db.now))
+    )
+    page = db.conn.execute(due.order_by(CLAIM_ORDER.desc()).limit(PAGE)).all()
+    newest_id = next((row.task_id for row in page if not row.claims), None)
+    front_us = db.conn.scalar(select(tasks.c.ready_at).where(tasks.c.task_id == first.task_id))
+    if newest_id is None or front_us is None:
+        return False
+    # An application's transaction may be cancelling or rescheduling it.
+    is_newest = tasks.c.task_id == newest_id
+    if not db.conn.scalar(
+        select(is_due(db.now)).where(is_newest).with_for_update(skip_locked=True)
+    ):
+        return False
+    db.conn.execute(update(tasks).where(is_newest).values(ready_at=front_us - 1))
+    release(db.conn, claims)
+    return True
 
 
 def postpone(db: AppConnection, claim: Claim, *, delay_us: int) -> None:
