@@ -28,6 +28,7 @@ from landed.effects.rules.states import (
     Certainty,
     EffectReason,
     EffectState,
+    NotExecuted,
     NotSent,
     RejectedByApi,
 )
@@ -84,6 +85,9 @@ _CRITICAL_REASONS: Final = (EffectReason.KEY_CONFLICT, EffectReason.KEY_EXPIRED)
 """The reasons for an unknown outcome that are also the kinds of their incidents."""
 _BUG_REASONS: Final = (EffectReason.FUNCTION_ERROR, EffectReason.NOT_AWAITED)
 """The reasons that open an incident at once. A lookup may resolve the outcome, but the bug remains."""
+_UNAUTHORIZED: Final = "401"
+_UNAUTHORIZED_MIN: Final = 3
+"""The fewest 401 responses that open an incident. An expired token may cause a single one."""
 _ERROR_TYPE: Final = re.compile(r"\w+(?=: )")
 _CANCEL_TRIGGERS: Final = {
     EffectReason.EXPIRED: EffectTrigger.EXPIRED,
@@ -361,6 +365,8 @@ def schedule(
     step = step_of(db, effect, contract, now_us)
     is_mistake = isinstance(outcome, NotSent) and outcome.is_mistake
     wait_us = int((getattr(outcome, "retry_after_s", None) or 0) * 1_000_000)
+    if effect.attempt_no >= _UNAUTHORIZED_MIN and (step is not NextStep.SEND or is_mistake):
+        incidents.leave_group(db, effect_id, unauthorized_cause(effect))
     if step is NextStep.CANCEL:
         cancel_unsent(db, effect, _stop_reason(effect), delays.done_handlers)
     elif step is NextStep.PARK or (step is NextStep.SEND and is_mistake):
@@ -370,6 +376,8 @@ def schedule(
         if outcome is None:
             for kind in (UNKNOWN_OUTCOME, *_CRITICAL_REASONS):
                 incidents.close_subjects(db, [effect_id], only=kind, note="it was not executed")
+        elif isinstance(outcome, NotExecuted) and outcome.code == _UNAUTHORIZED:
+            _report_unauthorized(db, effect, contract, now_us)
     elif effect.state is EffectState.PARKED:
         claims.drop(db.conn, effect_id)
     elif step is NextStep.GIVE_UP or (
@@ -521,6 +529,32 @@ def _unknown_cause(conn: Connection, effect: EffectView, kind: str) -> str:
     return incidents.cause_digest(
         kind, effect.api, effect.function, *map(str, (effect.awaits_operator, *parts))
     )
+
+
+def unauthorized_cause(effect: EffectView) -> str:
+    """Return the id of the incident about a function's effects that keep getting a 401."""
+    return incidents.cause_digest(_UNAUTHORIZED, effect.api, effect.function)
+
+
+def _report_unauthorized(
+    db: AppConnection, effect: EffectView, contract: Contract, now_us: int
+) -> None:
+    """Open an incident once an effect has got 401s for ``OUTAGE_S``. Its retries continue.
+
+    Unlike an outage, wrong credentials need a person. With a deadline or ``on_unknown="retry"``, the
+    application expects failures, such as those of a customer's endpoint.
+    """
+    if effect.not_after is not None or contract.tolerates_duplicates:
+        return
+    query = select(func.count(), func.min(attempts.c.started_at)).where(
+        attempts.c.task_id == effect.effect_id, attempts.c.response_code == _UNAUTHORIZED
+    )
+    count, since_us = db.conn.execute(query).one()
+    if count < _UNAUTHORIZED_MIN or now_us - since_us < incidents.OUTAGE_S * 1_000_000:
+        return
+    kind = EffectReason.RETRIES_EXHAUSTED.value  # 0.1.0 also shows it as "was not executed"
+    note = f"{effect.api} rejects the credentials, and automatic retries continue"
+    open_incident(db, effect, kind, note, severity="warning", cause=unauthorized_cause(effect))
 
 
 def _park(db: AppConnection, effect: EffectView) -> None:

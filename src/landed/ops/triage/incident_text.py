@@ -27,6 +27,7 @@ from landed.effects.rules.states import DEFERRED, TERMINAL, EffectReason, Effect
 from landed.effects.store.next_step import UNRESOLVED, NextStep, actions_of, is_stopped, next_step
 from landed.effects.store.records import EFFECT, EffectView, views
 from landed.effects.store.restores import may_have_lost_retry
+from landed.effects.store.state_changes import unauthorized_cause
 from landed.inbox.receipts import RECEIPT
 from landed.ops.triage import unknown_requests
 from landed.ops.triage.masking import mask_arguments
@@ -162,6 +163,9 @@ _SUSPECTS: Final = {
     404: "the request's path, the base URL and the account of your API key",
     405: "the request's method and path",
 }
+_UNAUTHORIZED: Final = (
+    " Check your credentials for {api}. Landed keeps retrying, so repeat nothing by hand."
+)
 _OWN_ERROR: Final = "The function raised an error that looks like a bug. Deploy a fix. "
 _SEE_EXCEPTION: Final = " For the provider's reason, read the exception in `landed explain {id}`."
 """The exception is not on the card, because it may quote a payload, and viewing a timeline is audited."""
@@ -765,6 +769,8 @@ class Subjects:
             words["next"] = _describe_next(effect, self._now_us)
         if kind == "unknown_outcome":  # only awaits_operator is the same for all effects of a group
             words["next_many"] = _ALL_WAIT if effect.awaits_operator else _ALL_CONTINUE
+        if kind == "not_executed" and incident.get("cause") == unauthorized_cause(effect):
+            words["next"] = _UNAUTHORIZED.format(api=words["api"])
         if kind == "unknown_outcome" and effect.reason == EffectReason.OWN_ERROR:
             words["cause"] = _OWN_ERROR
         attempt = self._attempts.get((effect.effect_id, effect.attempt_no))

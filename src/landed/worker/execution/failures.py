@@ -412,7 +412,7 @@ class FailureRecorder:
         def write(db: AppConnection) -> None:
             nonlocal outcome
             if needs_incident:
-                incidents.close_crashes(db, task.claim)
+                incidents.leave_group(db, task_id, incidents.crash_cause(task.claim.function))
             if (
                 needs_incident
                 and incidents.age_us(db, task_id, STILL_FAILING) >= settings.retry_after_incident_us

@@ -193,6 +193,14 @@ def regroup(conn: Connection, subject_ids: Collection[UUID], cause: str) -> None
         )
 
 
+def leave_group(db: AppConnection, subject_id: UUID, cause: str) -> None:
+    """Remove a subject from the incident of this cause, so that another of the same kind can open."""
+    is_own = IS_OPEN, incidents.c.subject_id == str(subject_id)
+    for row in db.conn.execute(select(*incidents.c["kind", "cause"]).where(*is_own)).all():
+        if row.cause == cause:
+            close_subjects(db, [subject_id], only=row.kind, note="it no longer applies")
+
+
 def leave_other_group(db: AppConnection, subject_id: UUID, kind: str, cause: str) -> bool:
     """Close a subject's incident of this kind if it has another cause, and return whether it had.
 
@@ -352,16 +360,6 @@ def report_crashes(db: AppConnection, claim: claims.Claim, owner: str) -> bool:
     )
     open_incident(db, incident)
     return True
-
-
-def close_crashes(db: AppConnection, claim: claims.Claim) -> None:
-    """Remove a task from that incident, so that another of the same kind can open."""
-    is_own = IS_OPEN, incidents.c.subject_id == str(claim.task_id)
-    if (
-        crash_cause(claim.function)
-        in db.conn.scalars(select(incidents.c.cause).where(*is_own)).all()
-    ):
-        close_subjects(db, [claim.task_id], only=STILL_FAILING, note="replaced by a new incident")
 
 
 # --- Tasks that cannot run in this process
