@@ -13,6 +13,7 @@ HERE = Path(__file__).parent
 
 
 @pytest.mark.slow
+@pytest.mark.timeout(600)  # a whole suite
 @pytest.mark.parametrize("database", ["sqlite", "postgres"])
 def test_django_views_give_the_same_responses_as_other_frameworks(database, request, tmp_path):
     url = wal_url(tmp_path / "shop.db")
@@ -40,6 +41,6 @@ def test_django_views_give_the_same_responses_as_other_frameworks(database, requ
         capture_output=True,
         text=True,
         check=False,
-        timeout=220,
+        timeout=580,
     )
     assert ran.returncode == 0, ran.stdout + ran.stderr

@@ -15,7 +15,7 @@ from sqlalchemy import select
 from landed import Api, ConfigurationError
 from landed.effects import Contract, KeySupport, StatusMap
 from landed.providers import Stripe
-from tests.support.databases import on_sqlite
+from tests.support.databases import LONG_BACKOFF_S, on_sqlite
 from tests.support.internals import tasks as task_rows
 from tests.support.sample_app import SampleApp
 
@@ -298,7 +298,7 @@ async def test_a_409_that_asks_for_a_retry_is_unknown_and_is_resent_only_with_a_
         headers = {"retry-after": "1"} if path == "/1" else {}
         return httpx.Response(409 if sent.count(path) == 1 else 201, headers=headers)
 
-    @app.landed.effect(fake_api(respond, **options), key="{order}")
+    @app.landed.effect(fake_api(respond, **options), key="{order}", backoff=LONG_BACKOFF_S)
     async def pay(api, order: int):
         await api.post(f"/{order}")
 

@@ -71,10 +71,14 @@ async def test_a_thread_waits_by_default_only_briefly_for_an_effect_that_is_not_
 
 
 async def test_waiting_for_an_effect_also_waits_for_its_done_function(shop):
-    async with charging(shop, [1]) as (charge, gates):
+    async with charging(shop, []) as (charge, gates):
+        # On SQLite, `now` must commit before `done` holds the write lock at its gate.
+        calling = asyncio.create_task(charge.options(wait=30).now(1))
+        while await charge.get(1) is None:
+            await asyncio.sleep(0)
         assert (await charge.wait(1, timeout=0)).succeeded is None
         gates.effect.set()
-        assert (await charge.options(wait=30).now(1)).succeeded
+        assert (await calling).succeeded
         assert (await charge.wait(1, timeout=0.05)).succeeded is None
         gates.done.set()
         result = await asyncio.to_thread(charge.wait_sync, 1, timeout=30)

@@ -277,6 +277,9 @@ async def test_cancel_covers_the_work_of_its_preview_in_pages(app_db, command, n
 async def test_cancel_spares_work_that_was_committed_after_its_preview(app_db, command):
     async with Bank(app_db) as bank:
         bank.add(bank.expire, [0])
+        # A preview also leaves out work that only just precedes an open transaction.
+        earlier = update(tasks).values(created_at=tasks.c.created_at - 60_000_000)
+        app_db.transact(lambda conn: conn.execute(earlier))
         with bank.sessions.begin() as db:
             bank.expire.later(db, 1)
             _, printed = await command(bank, "cancel function expire")
