@@ -122,8 +122,8 @@ test-dist: setup dist ## Check the contents of dist/, and run each extra alone i
 test-versions: $(VENV)/.release ## Test Python 3.11 with the lowest dependencies, and 3.14 with the newest; options: ARGS=--help
 	$(BIN)/python -m tools.versions $(ARGS)
 
-test-release: test-deployment test-upgrade test-ordinary test-cluster test-debian-postgres ## What CI leaves out: four rehearsals, a second PostgreSQL, two more version environments, more loads
-	$(MAKE) --no-print-directory test-versions ARGS="--only 3.11-newest --only 3.14-lowest"
+test-release: test-deployment test-upgrade test-ordinary test-cluster test-debian-postgres ## What CI leaves out: four rehearsals, a second PostgreSQL, more tests of versions, more loads
+	$(MAKE) --no-print-directory test-versions ARGS=--release
 	$(PYTEST) -m long tests/system/cost
 
 long: $(VENV)/.slow ## The tests with many more seeds, kills and rows

@@ -30,13 +30,12 @@ TESTS = [
     "tests/aggregates/test_routes.py",
     "tests/aggregates/test_values.py",
     "tests/cli/test_app.py",
-    "tests/cli/test_bad_input.py",
     "tests/cli/test_doctor.py",
     "tests/cli/test_help.py",
     "tests/cli/test_operator_output.py",
     "tests/dashboard/test_api.py",
     "tests/db/test_alembic.py",
-    "tests/django/test_idempotent_views.py::test_django_views_give_the_same_responses_as_other_frameworks[postgres]",
+    "tests/django/test_idempotent_views.py::test_django_views_give_the_same_responses_as_other_frameworks[sqlite]",
     "tests/django/test_project.py::test_the_django_projects_webhook_job_and_effect_tests_pass[postgres]",
     "tests/django/test_project.py::test_the_django_projects_webhook_job_and_effect_tests_pass[sqlite-memory]",
     "tests/django/test_project.py::test_the_django_shop_example_passes_its_own_tests",
@@ -53,7 +52,6 @@ TESTS = [
     "tests/internal/test_encryption_keys.py",
     "tests/internal/test_fingerprint.py",
     "tests/internal/test_http_server.py",
-    "tests/ops/test_unknown_requests.py",
     "tests/outbox/test_outbox.py",
     "tests/project/test_no_patches.py",
     "tests/test_app.py",
@@ -65,6 +63,12 @@ TESTS = [
     "examples/test_examples.py",
     "examples/webhooks/test_paid_orders.py",
 ]
+RELEASE_TESTS = [
+    "tests/cli/test_bad_input.py",
+    "tests/django/test_idempotent_views.py::test_django_views_give_the_same_responses_as_other_frameworks[postgres]",
+    "tests/ops/test_unknown_requests.py",
+]
+"""The expensive tests that ``--release`` adds."""
 
 THIRD_PARTY_WARNINGS = [
     # Old Starlette uses an old import, and its middleware leaves streams open.
@@ -170,11 +174,10 @@ def run_tests(name: str, arguments: list[str]) -> bool:
     command += ["-p", "no:cacheprovider", *(f"-W{text}" for text in THIRD_PARTY_WARNINGS)]
     # The temporary folders are in memory, so not even those of failed tests are kept.
     memory = "/dev/shm" if Path("/dev/shm").is_dir() else None
-    has_paths = any((ROOT / text.partition("::")[0]).exists() for text in arguments)
     report = HOME / name / "pytest.log"
     with tempfile.TemporaryDirectory(dir=memory) as scratch, report.open("w") as output:
         ran = subprocess.run(
-            [*command, *arguments, *(() if has_paths else TESTS)],
+            [*command, *arguments],
             cwd=ROOT,
             env={**environ, "PYTEST_DEBUG_TEMPROOT": scratch},
             stdout=output,
@@ -191,13 +194,16 @@ def main() -> None:
     )
     help_text = f"may be repeated; the default is {' and '.join(DEFAULT_ENVIRONMENTS)}"
     parser.add_argument("--only", action="append", choices=ENVIRONMENTS, help=help_text)
+    parser.add_argument("--release", action="store_true", help="more tests, in all environments")
     options, arguments = parser.parse_known_args()
-    names = options.only or DEFAULT_ENVIRONMENTS
+    names = options.only or (ENVIRONMENTS if options.release else DEFAULT_ENVIRONMENTS)
+    if not any((ROOT / text.partition("::")[0]).exists() for text in arguments):
+        arguments += TESTS + RELEASE_TESTS if options.release else TESTS
     started = time.monotonic()
     for name in names:
         create_environment(name)
     print(f"Testing, which takes several minutes. Progress: tail {HOME}/*/pytest.log", flush=True)
-    with ThreadPoolExecutor(len(names)) as pool:
+    with ThreadPoolExecutor(2) as pool:
         runs = {pool.submit(run_tests, name, arguments): name for name in names}
         failed = sorted(runs[run] for run in as_completed(runs) if not run.result())
     if failed:
