@@ -175,7 +175,9 @@ def use(release: Release, name: str) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", range(4, 30))
+@pytest.mark.parametrize(
+    "seed", [*range(4, 12), *(pytest.param(n, marks=pytest.mark.long) for n in range(12, 30))]
+)
 def test_only_a_new_release_that_replaces_a_name_with_data_is_rejected(file_log, cli, seed):
     """Two services and two scripts change, and old releases return. The oracle knows only the edits."""
     rng = random.Random(seed)

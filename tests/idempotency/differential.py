@@ -1,5 +1,6 @@
-"""Compares generated routes with and without Landed: ``python -m MODULE CHECK SEEDS [BUG]``.
+"""Compares generated routes with and without Landed: ``python -m MODULE CHECK [START:]STOP [BUG]``.
 
+The numbers are a range of seeds.
 ``errors`` sends each program with its own ending, with a success, and with an exception after each step. ``kills`` ends its
 process at each step, commit and statement of a key. A retry follows each request.
 """
@@ -245,7 +246,7 @@ if __name__ == "__main__":
     # Started first, because neither connections nor Landed's threads survive a fork.
     with multiprocessing.get_context("fork").Pool(1) as unconnected:
         programs.Base.metadata.create_all(programs.observer)
-        for seed in range(int(seeds)):
+        for seed in range(*map(int, seeds.split(":"))):
             programs.PROVIDER.write_text("")
             try:
                 globals()[f"check_{check}"](Program.generate(seed))

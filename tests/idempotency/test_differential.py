@@ -39,7 +39,7 @@ def long(seeds):
     return pytest.param(seeds, marks=[pytest.mark.long, pytest.mark.timeout(3_000)])
 
 
-@pytest.mark.parametrize("seeds", [48, long(960)])
+@pytest.mark.parametrize("seeds", [24, long(960)])
 def test_a_first_request_is_unchanged_and_a_retry_is_safe_after_an_error_at_any_step(
     compare, seeds
 ):
@@ -57,14 +57,14 @@ def test_once_never_starts_twice_and_run_always_recovers_after_a_kill_at_any_poi
 
 @pytest.mark.parametrize("compare", ["postgres"], indirect=True)
 @pytest.mark.parametrize(
-    ("check", "bug"),
+    ("check", "seeds", "bug"),
     [
-        ("errors", "a repeatable route replays a 409"),
-        ("errors", "a commit is allowed"),
-        ("errors", "a rejection is not stored"),
-        ("errors", "an exception releases the key"),
-        ("kills", "the value is stored after the commit"),
+        ("errors", "96", "a repeatable route replays a 409"),
+        ("errors", "96", "a commit is allowed"),
+        ("errors", "77:96", "a rejection is not stored"),
+        ("errors", "96", "an exception releases the key"),
+        ("kills", "1:12", "the value is stored after the commit"),
     ],
 )
-def test_the_comparison_detects_an_injected_bug(compare, check, bug):
-    assert "AssertionError" in compare(check, 12 if check == "kills" else 96, bug).stderr
+def test_the_comparison_detects_an_injected_bug(compare, check, seeds, bug):
+    assert "AssertionError" in compare(check, seeds, bug).stderr

@@ -45,7 +45,8 @@ def check(database: str, start: int, seeds: int) -> None:
     [
         ("sqlite", 0, 4),
         ("postgres", 24, 2),
-        ("sqlite", 4, 14),
+        ("sqlite", 4, 4),
+        pytest.param("sqlite", 8, 10, marks=pytest.mark.long),
         ("postgres", 26, 2),
     ],
 )
