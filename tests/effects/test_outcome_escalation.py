@@ -530,6 +530,7 @@ async def test_an_exception_before_a_request_alerts_at_once_while_the_lookup_con
         await shop.retry(2)
         (incident,) = app_db.incidents()
         assert "Landed is still trying to find out" in incident["description"]
+        assert ("may send it again" in incident["description"]) == (final_after is not None)
         assert ", in charge" in incident["error"]["traceback"]
         assert len(alerts) == 1
         settings["path"] = "/charges"
@@ -539,6 +540,25 @@ async def test_an_exception_before_a_request_alerts_at_once_while_the_lookup_con
             change_effects(app_db, send_deadline=1)
         await shop.retry(2)
         assert (len(shop.requested), app_db.incidents(), app_db.find_violations()) == (1, [], [])
+
+
+@pytest.mark.parametrize("count", [1, 2])
+async def test_an_incident_says_that_a_lookup_found_nothing_and_causes_no_resend(app_db, count):
+    shop = Shop(app_db)
+    charge = shop.effect(backoff=LONG_BACKOFF_S)
+    charge.lookup(lambda api, order, revision: NotFound())
+    respond(shop, 503)
+    async with shop:
+        for order in range(count):
+            shop.enqueue(charge, order)
+        await shop.retry(2)
+        age_checks(app_db)
+        await shop.retry()
+        (incident,) = app_db.incidents()
+    assert incident["count"] == count
+    assert "The last lookup found nothing" in incident["description"]
+    assert "never leads to a resend" in incident["description"]
+    assert "may send" not in incident["description"]
 
 
 @on_sqlite

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from datetime import UTC, datetime
-from functools import cached_property
+from functools import cache, cached_property, partial
 from typing import Any, Final, NamedTuple
 from uuid import UUID
 
@@ -22,10 +22,12 @@ from landed.db.tables import (
     attempts,
     quarantine,
     receipts,
+    reconciliations,
 )
-from landed.effects.rules.states import DEFERRED, TERMINAL, EffectReason, EffectState
+from landed.effects.rules.states import DEFERRED, TERMINAL, EffectReason, EffectState, Method
+from landed.effects.rules.transitions import may_resend
 from landed.effects.store.next_step import UNRESOLVED, NextStep, actions_of, is_stopped, next_step
-from landed.effects.store.records import EFFECT, EffectView, views
+from landed.effects.store.records import EFFECT, EffectView, load, views
 from landed.effects.store.restores import may_have_lost_retry
 from landed.effects.store.state_changes import unauthorized_cause
 from landed.inbox.receipts import RECEIPT
@@ -193,6 +195,11 @@ _ALL_CONTINUE: Final = (
     " Landed is still trying to find out, and may send them again where that is safe. Do not "
     "repeat one by hand unless you discard it first."
 )
+_ONLY_LOOKUPS: Final = (
+    " Landed is still trying to find out, but a lookup without final_after never leads to a resend. "
+    "Discard an effect before you repeat it by hand."
+)
+_NOT_FOUND: Final = " The last lookup found nothing{scope}, but a request can still arrive later."
 _RETRY_OR_DISCARD: Final = (_RETRY, _DISCARD)
 _ACKNOWLEDGE: Final = ActionOption("acknowledge", "Acknowledge", is_main=True)
 
@@ -689,6 +696,7 @@ class Subjects:
     def __init__(self, conn: Connection, rows: Sequence[IncidentRow], now_us: int = 0) -> None:
         self._conn = conn
         self._now_us = now_us
+        self._load_contract = cache(partial(load, conn))
         ids: dict[str, list[UUID]] = {EFFECT: [], TASK: [], RECEIPT: []}
         for row in rows:
             if row["subject_kind"] in ids:
@@ -769,6 +777,8 @@ class Subjects:
             words["next"] = _describe_next(effect, self._now_us)
         if kind == "unknown_outcome":  # only awaits_operator is the same for all effects of a group
             words["next_many"] = _ALL_WAIT if effect.awaits_operator else _ALL_CONTINUE
+            if self._now_us:
+                words |= self._describe_lookups(effect, words["next"], words["next_many"])
         if kind == "not_executed" and incident.get("cause") == unauthorized_cause(effect):
             words["next"] = _UNAUTHORIZED.format(api=words["api"])
         if kind == "unknown_outcome" and effect.reason == EffectReason.OWN_ERROR:
@@ -803,6 +813,40 @@ class Subjects:
         if kind in ("rejected_repeat", "unknown_outcome"):
             words |= self._explain_rejected_retry(kind, effect)
         return SubjectInfo(kind, self.about(effect), words, error, request_rows)
+
+    def _describe_lookups(self, effect: EffectView, one: str, many: str) -> dict[str, str]:
+        """Return the last sentences for one effect and for its group, with what its lookups show."""
+        is_resolving = next_step(effect, None, now_us=self._now_us) is NextStep.RESOLVE
+        if is_resolving and not is_stopped(effect, self._now_us) and self._only_looks_up(effect):
+            one = many = _ONLY_LOOKUPS
+        if self._last_lookups.get(effect.effect_id) == "absent":
+            one = _NOT_FOUND.format(scope="") + one
+            many = _NOT_FOUND.format(scope=" for at least one of them") + many
+        return {"next": one, "next_many": many}
+
+    def _only_looks_up(self, effect: EffectView) -> bool:
+        """Return whether neither an effect's key nor its lookup can make a resend safe."""
+        try:
+            contract = self._load_contract(effect.contract_digest)
+        except ValueError:  # a newer release has stored it
+            return False
+        # A later release can add a lookup, but cannot strengthen a stored one.
+        if contract is None or contract.lookup is None or contract.lookup.absence != "none":
+            return False
+        return not may_resend(effect.history, contract, now_us=self._now_us)
+
+    @cached_property
+    def _last_lookups(self) -> Mapping[UUID, str]:
+        """The result of each effect's newest lookup since its last attempt began."""
+        checks = reconciliations.c
+        query = select(checks.effect_id, checks.result, checks.checked_at).where(
+            checks.effect_id.in_(list(self._effects)), checks.method == Method.LOOKUP.value
+        )
+        return {
+            row.effect_id: row.result
+            for row in self._conn.execute(query.order_by(checks.checked_at))
+            if row.checked_at >= (self._effects[row.effect_id].last_started_at or 0)
+        }
 
     def _explain_rejected_retry(self, kind: str, effect: EffectView) -> dict[str, str]:
         """Return template values for the attempt before a rejected retry, and the option that makes it final."""
