@@ -71,6 +71,11 @@ def to_plain(value: Any) -> Any:
         return str.__str__(value)  # str() returns Django's SafeString unchanged
     if is_model(value):
         return value.model_dump(mode="json", by_alias=not accepts_field_names())
+    if type(value).__module__ == "django.utils.functional" and hasattr(type(value), "casefold"):
+        # Only the caller knows whether the active language is that of the recipient.
+        raise ConfigurationError(
+            "A lazy string has no language yet. Pass str(...) to translate it now."
+        )
     raise ConfigurationError(
         f"{type(value).__name__} cannot be stored as JSON. Use strings, numbers, lists, dicts, "
         "dataclasses or Pydantic models."

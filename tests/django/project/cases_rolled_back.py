@@ -13,6 +13,7 @@ from django.db import connections
 from django.db.migrations.loader import MigrationLoader
 from django.test import TestCase
 from django.utils.safestring import mark_safe
+from django.utils.translation import gettext_lazy
 from sqlalchemy import create_engine
 from sqlalchemy.orm import Session, sessionmaker
 from trials.effects import events, expire, landed, refund
@@ -72,6 +73,11 @@ def test_a_django_safe_string_is_accepted_as_an_effects_argument_and_as_a_stored
         h.settle()
         assert h.sent(refund) == [{"order": 1, "payment": "<b>pi_1</b>"}]
     assert landed.run_sync(echo, Key.shared("k"), text) == "<b>pi_1</b>"
+
+
+def test_the_error_for_a_lazy_string_says_how_to_convert_it(db):
+    with pytest.raises(TypeError, match=r"Pass str\(\.\.\.\)"):
+        refund.later(1, payment=gettext_lazy("Hello"))
 
 
 def echo(text: str) -> str:
