@@ -68,3 +68,14 @@ def test_the_worker_closes_caches_and_clears_the_query_log_after_each_task(write
     script = Path(__file__).with_name("cleanup.py")
     ran = forked.run([sys.executable, str(script), writes_with], cwd=tmp_path, timeout=120)
     assert ran.returncode == 0, ran.stderr
+
+
+@pytest.mark.parametrize("effect", ["ship", "ship_async", "charge"])
+@pytest.mark.slow
+def test_an_effect_that_uses_djangos_pool_survives_a_database_restart(effect, postgres_cluster):
+    script = Path(__file__).with_name("restart.py")
+    name = postgres_cluster.create()
+    command = [sys.executable, str(script), postgres_cluster.conninfo(name), effect]
+    ran = forked.run(command, timeout=120)
+    postgres_cluster.drop(name)
+    assert ran.returncode == 0, ran.stderr

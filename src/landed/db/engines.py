@@ -67,6 +67,7 @@ from landed.db.pools import (
     ClosingPool,
     in_greenlet,
     replace_if_closed,
+    replace_if_closed_in_task,
 )
 from landed.db.types import use_main_schema
 
@@ -172,6 +173,8 @@ def watch_errors(engine: Engine) -> None:
     discard_read_only_connections(engine)
     roll_back_failed_commits(engine)
     dialect = engine.dialect
+    if is_postgres(dialect) and replace_if_closed_in_task not in engine.pool.dispatch.checkout:
+        event.listen(engine.pool, "checkout", replace_if_closed_in_task, insert=True)
     is_async_sqlite = dialect.name == "sqlite" and dialect.is_async
     if is_async_sqlite and not event.contains(dialect, "handle_error", _roll_back_cancelled):
         event.listen(dialect, "handle_error", _roll_back_cancelled)

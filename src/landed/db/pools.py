@@ -19,6 +19,7 @@ from collections import deque
 from collections.abc import Callable, Iterator
 from concurrent.futures import Future
 from contextlib import contextmanager, suppress
+from contextvars import ContextVar
 from typing import Any, Final, NamedTuple, Self
 
 from sqlalchemy import AsyncAdaptedQueuePool, QueuePool, event
@@ -202,6 +203,28 @@ class _AllowanceState:
 
 
 # --- Connections that the server has closed
+
+_IS_REPLACING: Final = ContextVar("landed_replaces_closed_connections", default=False)
+
+
+@contextmanager
+def replacing_closed_connections() -> Iterator[None]:
+    """Keep the application's pool from giving a closed connection to the task in this block.
+
+    A pool still holds such connections after a restart of the database. Their errors could need an
+    operator, because Landed cannot tell what a function did before it failed.
+    """
+    token = _IS_REPLACING.set(True)
+    try:
+        yield
+    finally:
+        _IS_REPLACING.reset(token)
+
+
+def replace_if_closed_in_task(connection: Any, *_: object) -> None:
+    """Call ``replace_if_closed`` within ``replacing_closed_connections``, and leave requests alone."""
+    if _IS_REPLACING.get():
+        replace_if_closed(connection)
 
 
 def replace_if_closed(connection: Any, *_: object) -> None:

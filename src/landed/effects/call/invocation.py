@@ -17,6 +17,7 @@ from landed._internal.errors import (
     Rejected,
     TenantError,
 )
+from landed.db.pools import replacing_closed_connections
 from landed.effects.api import format_error
 from landed.effects.call.client import (
     RESULT_BYTES_MAX,
@@ -88,6 +89,7 @@ async def invoke(
 
     def call_as_tenant() -> Any:
         with (
+            replacing_closed_connections(),
             runtime.application_context(),
             around_thread(),
             activate_tenant(runtime.tenants, tenant),
@@ -111,6 +113,7 @@ async def invoke(
             return result
     try:
         with (
+            replacing_closed_connections(),
             nullcontext() if tenant is None else runtime.application_context(),
             around_task(),
             activate_tenant(runtime.tenants, tenant),

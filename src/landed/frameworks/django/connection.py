@@ -26,7 +26,7 @@ from landed.db.deadlines import connect_in_time, read_timeout_s
 from landed.db.drivers import CancellableConnection, CancellableCursor
 from landed.db.engines import adopt_engine, allow_for_requests
 from landed.db.migrations import MIGRATE_COMMAND
-from landed.db.pools import NO_LIMIT, ClosingPool
+from landed.db.pools import NO_LIMIT, ClosingPool, replace_if_closed_in_task
 from landed.db.types import use_main_schema
 
 Wrapper = Any
@@ -203,6 +203,21 @@ def create_pool(alias: str, pool_size: int) -> Engine:
     engine = _create_engine(url, creator=connect, **options)
     event.listen(engine, "checkout", _replace_if_closed_by_application)
     return allow_for_requests(adopt_engine(engine), pool_size)
+
+
+def reconnect_if_closed(connection: Wrapper, **_: object) -> None:
+    """Take another connection if Django's pool has given a closed one to a task.
+
+    This is a receiver of ``connection_created``, so it also checks the replacement.
+    """
+    if connection.vendor != "postgresql" or not connection.settings_dict["OPTIONS"].get("pool"):
+        return
+    try:
+        replace_if_closed_in_task(connection.connection)
+    except DisconnectionError:
+        connection.connection.close()  # otherwise the pool would keep it
+        connection.close()
+        connection.connect()
 
 
 def wrapper_of(conn: Connection) -> Wrapper | None:

@@ -21,6 +21,7 @@ from django.db import (
     reset_queries,
     transaction,
 )
+from django.db.backends.signals import connection_created
 from django.urls import get_resolver
 from sqlalchemy import Connection, Engine, delete, false
 from sqlalchemy.exc import DBAPIError
@@ -48,6 +49,7 @@ from landed.frameworks.django.connection import (
     is_isolated,
     is_test_block,
     is_test_run,
+    reconnect_if_closed,
     run_commit_hooks,
     wrapper_of,
 )
@@ -109,6 +111,7 @@ def create_runtime(landed: Any, sessions: Sessions | None, options: dict[str, An
     Return a ``DjangoRuntime``, unless the application has a sessionmaker.
     """
     register(landed)
+    connection_created.connect(reconnect_if_closed)
     if sessions is not None:
         return _ProjectRuntime(landed.name, sessions, **options)
     if not any(name.startswith("landed.django") for name in settings.INSTALLED_APPS):

@@ -7,6 +7,7 @@ from contextlib import AbstractContextManager, contextmanager, nullcontext
 from dataclasses import dataclass
 from typing import Any, Protocol
 
+from landed.db.pools import replacing_closed_connections
 from landed.worker.definitions.signatures import FunctionLimits, FunctionSpec
 from landed.worker.definitions.tenants import Tenants, activate_tenant
 from landed.worker.transaction.sessions import (
@@ -57,5 +58,9 @@ class NonAtomicHandler:
 
     @contextmanager
     def _as_task(self, cause: Cause) -> Iterator[None]:
-        with running_non_atomic(cause), activate_tenant(self.framework.tenants, cause.tenant):
+        with (
+            replacing_closed_connections(),
+            running_non_atomic(cause),
+            activate_tenant(self.framework.tenants, cause.tenant),
+        ):
             yield
