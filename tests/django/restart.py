@@ -2,7 +2,6 @@
 
 import asyncio
 import sys
-from datetime import timedelta
 
 import django
 import httpx
@@ -28,15 +27,13 @@ settings.configure(
 django.setup()
 landed = Landed("shop")
 post = Api("post", "https://post.example")
-bank = Api("bank", "https://bank.example", idempotency_ttl=timedelta(days=1))
-post.transport = bank.transport = httpx.MockTransport(lambda _: httpx.Response(200))
-calls = []
+post.transport = httpx.MockTransport(lambda _: httpx.Response(200))
 
 
 @transaction.atomic
-def query(statement="SELECT 1"):
+def query():
     with connection.cursor() as cursor:
-        cursor.execute(statement)
+        cursor.execute("SELECT 1")
 
 
 @landed.effect(post, key="{order}")
@@ -49,14 +46,6 @@ def ship(api, order: int):
 async def ship_async(api, order: int):
     await sync_to_async(query)()
     await api.post("/parcels")
-
-
-@landed.effect(bank, key="{order}", backoff=0.01)
-def charge(api, order: int):
-    calls.append(order)
-    if len(calls) == 1:
-        query("SELECT pg_terminate_backend(pg_backend_pid())")
-    api.post("/charges")
 
 
 def enqueue_and_restart(effect):

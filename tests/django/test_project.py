@@ -70,7 +70,7 @@ def test_the_worker_closes_caches_and_clears_the_query_log_after_each_task(write
     assert ran.returncode == 0, ran.stderr
 
 
-@pytest.mark.parametrize("effect", ["ship", "ship_async", "charge"])
+@pytest.mark.parametrize("effect", ["ship", "ship_async"])
 @pytest.mark.slow
 def test_an_effect_that_uses_djangos_pool_survives_a_database_restart(effect, postgres_cluster):
     script = Path(__file__).with_name("restart.py")

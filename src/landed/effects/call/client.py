@@ -28,7 +28,6 @@ from landed.effects.call.sdk_errors import (
     body_of,
     describe_returned_error,
     has_lost_response,
-    is_database_outage,
     is_network_error,
     iter_causes,
     status_of,
@@ -707,7 +706,6 @@ def conclude_attempt(
             has_predicate=has_predicate,
             expected_statuses=expected_statuses,
             is_lost=has_lost_response(error),
-            is_database_outage=is_database_outage(error),
             is_network_error=is_network_error(error),
             error_status=next(filter(None, statuses), None),
             returned_error="" if sends else describe_returned_error(return_value),
@@ -740,8 +738,6 @@ def has_api_failed(
         return True
     if error is None:  # the function may have returned another client's error response
         return not exchanges
-    if is_database_outage(error):
-        return False
     # An SDK that Landed does not record reports outages with classes of its own.
     is_from_sdk = has_on_unknown and not exchanges and type(error).__module__ != "builtins"
     return is_from_sdk or any(

@@ -17,8 +17,6 @@ from contextlib import suppress
 from types import FrameType
 from typing import Any, Final
 
-from landed.db.connection import is_outage
-
 _LOST_RESPONSE_CLASSES: Final = frozenset(
     {
         *("ConnectionResetError", "ConnectionAbortedError", "BrokenPipeError", "TimeoutError"),
@@ -103,14 +101,6 @@ def is_network_error(error: BaseException | None) -> bool:
         _is_unreachable(cause) or _is_lost(type(cause)) or status_of_error(cause)
         for cause in iter_causes(error)
     )
-
-
-def is_database_outage(error: BaseException | None) -> bool:
-    """Return whether a function failed because a database that it queries was unavailable."""
-    if isinstance(error, OSError):  # asyncpg raises a socket's error as it is
-        frames = traceback.walk_tb(error.__traceback__)
-        return any(frame.f_globals.get("__package__") == "asyncpg" for frame, _ in frames)
-    return is_outage(error)
 
 
 def _is_unreachable(error: BaseException) -> bool:

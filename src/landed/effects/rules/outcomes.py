@@ -67,8 +67,6 @@ class ObservedAttempt:
         has_predicate: ``fail_on`` is a function, so it can read the body of a response.
         expected_statuses: The status codes that the application treats as business rejections.
         is_lost: The exception or one of its causes reports a lost response.
-        is_database_outage: It reports an unavailable database. Like a crash, that is no bug,
-            and does not show what the function had sent.
         is_network_error: It reports any failed connection or error response.
         error_status: The HTTP status that the exception or an unchecked response reports, or ``None``.
         returned_error: Why returning does not show that an unrecorded write succeeded, or ``""``.
@@ -98,7 +96,6 @@ class ObservedAttempt:
     has_predicate: bool = False
     expected_statuses: frozenset[str] = frozenset()
     is_lost: bool = False
-    is_database_outage: bool = False
     is_network_error: bool = False
     error_status: int | None = None
     returned_error: str = ""
@@ -108,11 +105,6 @@ class ObservedAttempt:
     def is_keyed(self) -> bool:
         """Whether the effect's request had an idempotency key, and the API ignores duplicates."""
         return self.contract.is_same_key_safe and (bool(self.sends) or self.is_key_read)
-
-    @property
-    def can_resend_after_outage(self) -> bool:
-        """Whether a database's outage interrupted the function, and the API ignores duplicates."""
-        return self.is_database_outage and self.contract.is_same_key_safe
 
     @property
     def names_rejection(self) -> bool:
@@ -171,8 +163,7 @@ def _classify_recorded(attempt: ObservedAttempt) -> Send:
         # Row 3. An API that deduplicates returns the same 2xx body for every repeat.
         return Send(attempt.claim, is_replay=True)
     detail = f"the write returned {send.outcome.code}, then: {attempt.error}"
-    is_outage = attempt.is_read_outage or attempt.can_resend_after_outage
-    halt = None if is_outage else EffectReason.ERROR_AFTER_WRITE  # row 5
+    halt = None if attempt.is_read_outage else EffectReason.ERROR_AFTER_WRITE  # row 5
     return Send(Ambiguous(detail, halt=halt))
 
 
@@ -298,8 +289,7 @@ def _limit_retries(attempt: ObservedAttempt, outcome: AttemptOutcome) -> Attempt
     code = getattr(outcome, "code", "")
     if isinstance(outcome, Ambiguous) and len(code) == 3 and code.startswith("3"):  # row 5
         return Ambiguous(f"the write was redirected ({code})", code, halt=EffectReason.REDIRECTED)
-    is_deduplicated = attempt.is_keyed or attempt.can_resend_after_outage
-    if is_deduplicated or (stays_unknown and contract.is_same_key_safe):
+    if attempt.is_keyed or (stays_unknown and contract.is_same_key_safe):
         # An outage passes, but the function's own error would recur until the key expires.
         is_outage = attempt.is_read_outage or attempt.is_network_error or attempt.declared
         is_explained = attempt.sends or is_outage
@@ -316,8 +306,6 @@ def _limit_retries(attempt: ObservedAttempt, outcome: AttemptOutcome) -> Attempt
         return Ambiguous(detail, code, halt=EffectReason.UNKNOWN_AFTER_RETRIES)
     if attempt.sends or stays_unknown:
         return outcome  # the contract allows no retry
-    if attempt.is_database_outage and contract.lookup and contract.lookup.absence != "none":
-        return outcome  # the lookup can prove that a retry is safe
     # Incidents of the function's own errors are grouped, so that an operator can retry them at once.
     may_be_sent = attempt.has_on_unknown or attempt.is_network_error or attempt.returned_error
     is_own = not (may_be_sent or attempt.follows_unknown)
