@@ -4,21 +4,25 @@ from __future__ import annotations
 
 import asyncio
 import random
+from contextlib import contextmanager
+from contextvars import ContextVar
 from dataclasses import replace
 from types import SimpleNamespace
 from uuid import uuid4
 
 import httpx
 import pytest
+from sqlalchemy import create_engine
+from sqlalchemy.orm import sessionmaker
 
-from landed import Api, Found, NotFound
+from landed import Api, Found, Landed, NotFound, Tenants
 from landed._internal.instrumentation import ignore_event
 from landed.effects.call.host_limits import CONCURRENCY, HostLimiter, Slot
 from landed.effects.rules.states import Ambiguous, Success
 from landed.testing import harness_sync
 from landed.worker.dispatch.context import WorkerSettings
 from tests.support import manual_worker, work_records
-from tests.support.databases import on_sqlite
+from tests.support.databases import LONG_BACKOFF_S, on_sqlite
 from tests.support.manual_clock import ManualClock
 from tests.support.sample_app import SampleApp
 
@@ -156,13 +160,15 @@ def test_a_found_call_from_before_an_outage_does_not_shorten_the_pause(age_ms, i
     assert (hosts.paused_for_s() > 30) == is_long
 
 
-@pytest.fixture
-def charges(app_db):
+@contextmanager
+def charging(app_db, *, tenants=None, **options):
     """An effect in a harness. Its provider deduplicates, and responds to negative orders with a 500."""
-    app = SampleApp(app_db)
+    sessions = sessionmaker(create_engine(app_db.url))
+    landed = Landed("tests", sessions, tenants=tenants)
+    bank = Api("bank", "https://bank.example", idempotency_ttl=86_400)
     state = SimpleNamespace(sent=[], is_down=False)
 
-    @app.landed.effect(Api("bank", "https://bank.example", idempotency_ttl=86_400), key="{order}")
+    @landed.effect(bank, key="{order}", **options)
     def charge(api, order: int):
         return api.post("/charges", json=order)
 
@@ -172,37 +178,62 @@ def charges(app_db):
 
     def enqueue(orders, *, then_s):
         for order in orders:
-            app.enqueue(charge, order)
+            with sessions.begin() as db:
+                charge.later(db, order)
         harness.settle(after=then_s)
 
     state.enqueue = enqueue
-    with app.sessions.kw["bind"].begin() as conn, harness_sync(app.landed, conn) as harness:
+    with sessions.kw["bind"].begin() as conn, harness_sync(landed, conn) as harness:
         harness.respond(charge, respond)
         yield state
-    asyncio.run(app.__aexit__())
+    asyncio.run(landed.close())
+    sessions.kw["bind"].dispose()
 
 
-def test_a_new_call_overtakes_a_backlog_of_calls_that_always_fail(charges):
-    charges.enqueue(range(-30, 0), then_s=0.001)
-    charges.enqueue([1], then_s=2)
-    first_attempts = list(dict.fromkeys(charges.sent))
-    assert first_attempts.index(1) == WorkerSettings().breaker_after
+def test_a_new_call_overtakes_a_backlog_of_calls_that_always_fail(app_db):
+    with charging(app_db, backoff=LONG_BACKOFF_S) as charges:
+        charges.enqueue(range(-30, 0), then_s=0.001)
+        charges.enqueue([1], then_s=2)
+    assert charges.sent.index(1) == WorkerSettings().breaker_after
 
 
 @pytest.mark.slow
 @on_sqlite
-def test_resends_that_always_fail_do_not_delay_a_new_call(charges):
-    charges.enqueue(range(-4, 0), then_s=60)
-    assert len(charges.sent) <= 14, "the circuit breaker pauses the resends"
-    charges.enqueue([1], then_s=0)
+def test_resends_that_always_fail_do_not_delay_a_new_call(app_db):
+    with charging(app_db) as charges:
+        charges.enqueue(range(-4, 0), then_s=60)
+        assert len(charges.sent) <= 14, "the circuit breaker pauses the resends"
+        charges.enqueue([1], then_s=0)
     assert 1 in charges.sent
 
 
 @pytest.mark.slow
 @on_sqlite
-def test_new_calls_that_always_fail_do_not_keep_a_backlog_paused(charges):
-    charges.is_down = True
-    charges.enqueue(range(1, 11), then_s=0.001)
-    charges.is_down = False
-    charges.enqueue(range(-9, 0), then_s=5)
+def test_new_calls_that_always_fail_do_not_keep_a_backlog_paused(app_db):
+    with charging(app_db, backoff=LONG_BACKOFF_S) as charges:
+        charges.is_down = True
+        charges.enqueue(range(1, 11), then_s=0.001)
+        charges.is_down = False
+        charges.enqueue(range(-9, 0), then_s=5)
     assert {*range(1, 11)} <= {*charges.sent}
+
+
+@pytest.mark.slow
+@on_sqlite
+@pytest.mark.parametrize("healthy", "abc")
+def test_each_tenant_gets_a_probe_in_turn(app_db, healthy):
+    tenant = ContextVar("tenant")
+
+    def activate(name):
+        token = tenant.set(name)
+        yield
+        tenant.reset(token)
+
+    tenants = Tenants(current=tenant.get, activate=activate)
+    with charging(app_db, tenants=tenants, backoff=LONG_BACKOFF_S) as charges:
+        for failing in "abc".replace(healthy, ""):
+            tenant.set(failing)
+            charges.enqueue(range(-12, 0), then_s=0.001)
+        tenant.set(healthy)
+        charges.enqueue([1], then_s=12)
+    assert 1 in charges.sent

@@ -171,7 +171,6 @@ class HostLimiter:
             if self._is_open(host):
                 self._on_event("api.resumed", fields)
             host.failures = 0
-            host.paused_until_ms = 0.0
         if self._is_open(host):
             doublings = min(host.failures - settings.breaker_after, 16)
             longest_s = min(settings.breaker_max_s, settings.breaker_s * 2**doublings)

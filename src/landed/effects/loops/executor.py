@@ -347,6 +347,8 @@ class Executor(ApiLoop[AttemptToSend]):
 
         Otherwise a backlog of requests that fail because of their data would take all probes.
         """
+        if batch[0].row.tenant is not None:
+            return False  # tenants take turns, and a released claim would lose its turn
         self._probe_claims = self._probe_claims + 1 if self._hosts.is_open else 0
         # Of three claims, the first is released, the second gets the newest, and the third the oldest.
         if self._probe_claims % 3 != 1:

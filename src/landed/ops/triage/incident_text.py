@@ -166,7 +166,8 @@ _SUSPECTS: Final = {
     405: "the request's method and path",
 }
 _UNAUTHORIZED: Final = (
-    " Check your credentials for {api}. Landed keeps retrying, so repeat nothing by hand."
+    " Several got a 401, so check your credentials for {api}. Landed keeps retrying, so repeat "
+    "nothing by hand."
 )
 _OWN_ERROR: Final = "The function raised an error that looks like a bug. Deploy a fix. "
 _SEE_EXCEPTION: Final = " For the provider's reason, read the exception in `landed explain {id}`."
