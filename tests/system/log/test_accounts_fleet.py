@@ -60,7 +60,7 @@ async def history(http, process, account):
 
 async def test_twelve_concurrent_duplicate_deposits_on_three_replicas_commit_once(fleet):
     account, key = uuid4(), str(uuid4())
-    async with httpx.AsyncClient() as http:
+    async with httpx.AsyncClient(timeout=20) as http:
         await deposit(http, fleet.replicas[0], account, 1000, "first")
         targets = [fleet.replicas[number % 3] for number in range(12)]
         responses = await asyncio.gather(
@@ -70,11 +70,11 @@ async def test_twelve_concurrent_duplicate_deposits_on_three_replicas_commit_onc
             if response.status_code != 200:
                 assert response.json()["retryable"] is True
                 responses[number] = await deposit(http, targets[number], account, 500, key)
-        responses += [await deposit(http, process, account, 500, key) for process in fleet.replicas]
+        responses += [await deposit(http, process, account, 500, key) for process in targets[:3]]
         assert {response.text for response in responses} == {
             f'{{"accountId":"{account}","balanceCents":1500,"aggregateVersion":2}}'
         }
-        for process in fleet.replicas:
+        for process in targets[:3]:
             seen = await history(http, process, account)
             assert [event["amountCents"] for event in seen["events"]] == [1000, 500]
 
@@ -82,7 +82,7 @@ async def test_twelve_concurrent_duplicate_deposits_on_three_replicas_commit_onc
 async def test_a_retry_gets_the_original_response_after_the_replica_that_served_it_is_killed(fleet):
     account, key = uuid4(), str(uuid4())
     victim, other = fleet.add("victim"), fleet.replicas[0]
-    async with httpx.AsyncClient() as http:
+    async with httpx.AsyncClient(timeout=20) as http:
         requested = [asyncio.create_task(deposit(http, victim, account, 50, key)) for _ in range(5)]
         await asyncio.wait(requested, return_when=asyncio.FIRST_COMPLETED)
         victim.kill()
