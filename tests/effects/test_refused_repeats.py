@@ -103,8 +103,17 @@ REACTIONS = {
 
 @on_sqlite
 @pytest.mark.slow
-@pytest.mark.parametrize("is_declared", [True, False], ids=["declared", "default"])
-@pytest.mark.parametrize("client", ["api", "via", "api.key"])
+@pytest.mark.parametrize(
+    ("client", "is_declared"),
+    [
+        ("api", True),
+        ("api", False),
+        ("via", True),
+        pytest.param("via", False, marks=pytest.mark.long),
+        ("api.key", True),
+        pytest.param("api.key", False, marks=pytest.mark.long),
+    ],
+)
 async def test_a_refused_repeat_is_final_only_with_proof(app_db, client, is_declared):
     """Try each way of handling a response with each status after a 503. The order number is the status."""
     shop = Shop(app_db, idempotency_ttl=DAY, checks_key_first=is_declared)
