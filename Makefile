@@ -122,9 +122,9 @@ test-dist: setup dist ## Check the contents of dist/, and run each extra alone i
 test-versions: $(VENV)/.release ## Test Python 3.11 with the lowest dependencies, and 3.14 with the newest; options: ARGS=--help
 	$(BIN)/python -m tools.versions $(ARGS)
 
-test-release: test-deployment test-upgrade test-ordinary test-cluster test-debian-postgres ## What CI leaves out: four rehearsals, a second PostgreSQL, more tests of versions, more loads
+test-release: test-deployment test-upgrade test-ordinary test-cluster test-debian-postgres ## What CI leaves out: four rehearsals, a second PostgreSQL, more tests of versions, loads and mutations
 	$(MAKE) --no-print-directory test-versions ARGS=--release
-	$(PYTEST) -m long tests/system/cost
+	$(PYTEST) -m long tests/system/cost tests/simulation/test_mutations.py
 
 long: $(VENV)/.slow ## The tests with many more seeds, kills and rows
 	LANDED_TEST_LONG=1 $(PYTEST) --timeout 3600 -o faulthandler_timeout=3500

@@ -21,6 +21,20 @@ pytestmark = [pytest.mark.slow, pytest.mark.real_loop]  # each run creates its o
 
 
 @each
+def test_each_bug_can_be_injected(mutation: Mutation):
+    with mutation.applied():
+        pass
+
+
+@pytest.mark.parametrize(
+    "mutation",
+    [
+        pytest.param(
+            mutation, id=mutation.name, marks=pytest.mark.long if mutation.name in STEPS else ()
+        )
+        for mutation in MUTATIONS
+    ],
+)
 def test_the_simulator_detects_each_injected_bug(mutation: Mutation):
     if steps := STEPS.get(mutation.name):
         with mutation.applied():
