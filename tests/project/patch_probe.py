@@ -37,6 +37,8 @@ LOADED_LATER = (
     *("django.db.models.signals", "sqlalchemy.dialects.postgresql", "sqlalchemy.dialects.sqlite"),
 )
 REGISTERED = {
+    "django.db.backends.base.base.connection_created: receivers",
+    "django.db.backends.signals.connection_created: receivers",
     "django.db.models.signals.post_migrate: receivers",
     "logger django.request: filters and handlers",
 }
