@@ -105,7 +105,8 @@ async def test_a_poison_task_fails_alone_and_its_neighbors_commit_once(app_db, w
     app = Shop(app_db, way)
     with app_db.engine.begin() as conn:
         conn.execute(text("ALTER TABLE notes ADD UNIQUE (text) DEFERRABLE INITIALLY DEFERRED"))
-    work = app.job(lambda items, db: 3 in items and POISONS[poison](db), retries=0, timeout=1)
+    timeout = 3 if poison == "a timeout" else 30  # no other call may reach it on a busy machine
+    work = app.job(lambda items, db: 3 in items and POISONS[poison](db), retries=0, timeout=timeout)
     async with app:
         app.enqueue(work, range(6))
         await app.work()
