@@ -16,7 +16,7 @@ from msgspec.structs import replace
 
 from landed._internal.errors import StorageDamagedError
 from landed.log.ids import AggregateKey
-from landed.log.limits import MIB, Limits
+from landed.log.limits import MIB
 from landed.log.model import FeedKind
 from landed.log.postgres.dsn import Dsn
 from landed.log.protocol.codec import decode_events
@@ -62,8 +62,8 @@ def copy_log(
             unless ``is_outcome_known`` is false.
     """
     with closing(LogFile(path)) as file:
-        identity, sharding = file.open()
-        with file.reading() as db, LogLoader(dsn, identity, Limits(**sharding)) as loader:
+        identity = file.open()
+        with file.reading() as db, LogLoader(dsn, identity) as loader:
             (finding,) = db.execute("PRAGMA integrity_check(1)").fetchone()
             if finding != "ok":
                 raise StorageDamagedError(

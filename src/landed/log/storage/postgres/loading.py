@@ -8,7 +8,6 @@ from typing import Self
 import psycopg
 
 from landed._internal.errors import ConfigurationError
-from landed.log.limits import Limits
 from landed.log.model import Head
 from landed.log.postgres.dsn import Dsn
 from landed.log.postgres.failures import TransactionPhase, storage_error
@@ -42,10 +41,9 @@ class LogLoader:
         StorageError: The database failed.
     """
 
-    def __init__(self, dsn: Dsn, identity: LogIdentity, sharding: Limits) -> None:
+    def __init__(self, dsn: Dsn, identity: LogIdentity) -> None:
         self._dsn = dsn
         self._identity = identity
-        self._sharding = sharding
         self._phase = TransactionPhase.WORKING
 
     def __enter__(self) -> Self:
@@ -75,7 +73,7 @@ class LogLoader:
         created = self._connection.execute(
             "INSERT INTO landed.landed_log (log_id, restore_epoch, num_shards, routing_rule, cluster,"
             " table_oid, timeline, shift) VALUES (%s, %s, %s, %s, '', 0, '', 0) ON CONFLICT DO NOTHING",
-            (*self._identity, self._sharding.num_shards, self._sharding.routing_rule),
+            (*self._identity, 1, "aggregate_id"),
         )
         if not created.rowcount:
             raise ConfigurationError(
@@ -106,7 +104,7 @@ class LogLoader:
         """Commit the log and return its identity."""
         # The row names no cluster, so this sees a restore: it raises the epoch, and moves new
         # positions beyond the copied ones.
-        identity = sync_identity(self._connection, self._sharding).identity
+        identity = sync_identity(self._connection).identity
         self._connection.execute("SET LOCAL synchronous_commit = on")
         self._phase = TransactionPhase.COMMITTING
         self._connection.execute("COMMIT")
