@@ -10,12 +10,20 @@ from urllib.parse import quote
 
 import psycopg
 from psycopg import sql
+from psycopg.conninfo import conninfo_to_dict
+from sqlalchemy import Engine, create_engine
+from sqlalchemy.ext.asyncio import AsyncEngine, create_async_engine
 
-from landed.log.postgres.dsn import Dsn, parse_dsn
-from landed.log.storage.postgres import OPTIONS
+from landed._internal.clock import SystemClock
+from landed.db.engines import derive_log_engine
+from landed.log.limits import Limits
+from landed.log.postgres.database import create_pool
+from landed.log.postgres.dsn import LOG_OPTIONS, Dsn, parse_dsn
+from landed.log.storage.postgres import PostgresEngine
 from tests.support.postgres import Cluster
 
 DATABASE = "logs"
+DRIVERS = ("psycopg", "psycopg2", "asyncpg")
 
 
 @dataclass
@@ -73,9 +81,39 @@ class LogDatabase:
 
 def dsn(url: str) -> Dsn:
     """Parse a URL as the log's engine does."""
-    return parse_dsn(url, own=OPTIONS)
+    return parse_dsn(url, own=LOG_OPTIONS)
 
 
 def connect_directly(url: str) -> psycopg.Connection[Any]:
     """Connect to a log's database without Landed, in autocommit mode."""
     return psycopg.connect(dsn(url).conninfo, autocommit=True)
+
+
+def create_application_engine(address: Dsn, driver: str, **options: Any) -> Engine | AsyncEngine:
+    """Return the engine that an application with one of the ``DRIVERS`` would have."""
+    arguments: dict[str, Any] = conninfo_to_dict(address.conninfo)
+    if driver != "asyncpg":
+        return create_engine(f"postgresql+{driver}://", connect_args=arguments, **options)
+    translated = {name: arguments.get(name) for name in ("host", "port", "user")}
+    translated |= {
+        "database": arguments["dbname"],
+        "server_settings": {"application_name": "landed"},
+    }
+    if address.options.get("prepare") == "off":
+        translated |= {"statement_cache_size": 0, "prepared_statement_cache_size": 0}
+    return create_async_engine("postgresql+asyncpg://", connect_args=translated, **options)
+
+
+def create_driver_pool(driver: str, address: Dsn) -> Engine:
+    """Return the log's pool for a URL on psycopg, and that of a ``Store`` on the other drivers."""
+    if driver == "psycopg":
+        return create_pool(address)
+    return derive_log_engine(create_application_engine(address, driver))
+
+
+async def open_on_driver(driver: str, address: Dsn, limits: Limits) -> PostgresEngine:
+    """Open a log with one of the ``DRIVERS``."""
+    pool = create_driver_pool(driver, address)
+    engine = PostgresEngine(pool, address.options, limits=limits, clock=SystemClock())
+    await engine.open()
+    return engine

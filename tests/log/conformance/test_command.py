@@ -7,9 +7,10 @@ from pathlib import Path
 import pytest
 
 from tests.log.conformance.__main__ import main
-from tests.log.conformance.command import MEMORY, POSTGRES, SQLITE, page
+from tests.log.conformance.command import MEMORY, SQLITE, page
 from tests.log.conformance.suite import all_requirements, registry
 from tests.log.conformance.suite.runner import Result
+from tests.support.logs_on_postgres import DRIVERS
 
 PAGE = Path(__file__).parents[3] / "docs/development/conformance.md"
 
@@ -25,7 +26,7 @@ def test_the_requirements_page_lists_every_conformance_requirement():
     passed = [
         Result(requirement, engine, "")
         for requirement in all_requirements()
-        for engine in (MEMORY, SQLITE, POSTGRES)
+        for engine in (MEMORY, SQLITE, *DRIVERS)
     ]
     assert PAGE.read_text() == page(passed)
 

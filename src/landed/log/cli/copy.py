@@ -32,7 +32,8 @@ def copy(
     from rich.console import Console
     from rich.progress import Progress
 
-    from landed.log.postgres.dsn import SCHEME, parse_dsn
+    from landed.log.postgres.dsn import LOG_OPTIONS, SCHEME, parse_dsn
+    from landed.log.storage.copy import copy_log
 
     path = source.removeprefix("sqlite:///")
     scheme, _, address = target.partition("://")
@@ -43,10 +44,7 @@ def copy(
             "options as FROM, and postgresql://user@host/database as TO."
         )
     # Engine options do not affect a copy, so the application's URL can be reused.
-    dsn = parse_dsn(SCHEME + address, own=("accept_data_loss", "migrate", "prepare"))
-    # Import after parse_dsn(), which reports a missing driver with a clear message.
-    from landed.log.storage.copy import copy_log
-
+    dsn = parse_dsn(SCHEME + address, own=LOG_OPTIONS)
     console = Console(stderr=True)
     with Progress(console=console, transient=True, disable=not console.is_terminal) as bar:
         task = bar.add_task("copying", total=None)

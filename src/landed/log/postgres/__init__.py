@@ -1,4 +1,1 @@
-"""PostgreSQL URLs, connections, error classification and migrations.
-
-The driver is imported only when a ``postgresql://`` URL is used. Start with dsn.py.
-"""
+"""What the log and its projections need on PostgreSQL beyond ``landed.db``: URLs and their own tables."""

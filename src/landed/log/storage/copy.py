@@ -9,19 +9,26 @@ from __future__ import annotations
 import os
 import sqlite3
 from collections.abc import Callable, Iterator
-from contextlib import closing
+from contextlib import ExitStack, closing
 from typing import Any, Final, NamedTuple
+from uuid import UUID
 
 from msgspec.structs import replace
+from sqlalchemy import text
 
-from landed._internal.errors import StorageDamagedError
+from landed._internal.errors import ConfigurationError, StorageDamagedError
+from landed.db.connection import AppConnection, require_durable_commit
+from landed.db.database import Database
+from landed.db.engines import close_engine
 from landed.log.ids import AggregateKey
 from landed.log.limits import MIB
 from landed.log.model import FeedKind
+from landed.log.postgres.database import create_pool, prepare_tables
 from landed.log.postgres.dsn import Dsn
 from landed.log.protocol.codec import decode_events
 from landed.log.storage.interface import LogIdentity, Staged
-from landed.log.storage.postgres.loading import LogLoader
+from landed.log.storage.postgres import schema
+from landed.log.storage.postgres.identity import adopt_identity, sync_identity
 from landed.log.storage.sqlite.file import LogFile
 from landed.log.storage.sqlite.schema import ENTRY_COLUMNS, decode_head, decode_ids, verify_entry
 
@@ -61,35 +68,60 @@ def copy_log(
         StorageError: The file is in use or damaged, or the database failed. Nothing was copied,
             unless ``is_outcome_known`` is false.
     """
-    with closing(LogFile(path)) as file:
+
+    def copy(target: AppConnection) -> LogIdentity:
+        if not adopt_identity(target.conn, identity):
+            raise ConfigurationError(
+                f"{dsn.label} already contains a log, and a copy never overwrites one. "
+                "Specify another database."
+            )
+        done = 0
+        for table, rows in _convert_rows(source, file.path):
+            insert = schema.build_insert(table, list(rows[0]))
+            target.conn.execute(text(insert), {table: schema.to_json(rows)})
+            done += len(rows)
+            progress(done, sum(counts))
+        # This raises the epoch, and moves new positions beyond the copied ones.
+        server = sync_identity(target.conn, None)
+        require_durable_commit(target.conn)
+        return server.identity
+
+    with ExitStack() as stack:
+        file = stack.enter_context(closing(LogFile(path)))
         identity = file.open()
-        with file.reading() as db, LogLoader(dsn, identity) as loader:
-            (finding,) = db.execute("PRAGMA integrity_check(1)").fetchone()
-            if finding != "ok":
-                raise StorageDamagedError(
-                    f"{file.path} is damaged ({finding}). Restore it from a backup."
-                )
-            counts = db.execute(_COUNTS).fetchone()
-            done = 0
-            for copied in _copy_rows(db, loader, file.path):
-                done += copied
-                progress(done, sum(counts))
-            return CopyResult(loader.commit(), *counts)
+        source = stack.enter_context(file.reading())
+        (finding,) = source.execute("PRAGMA integrity_check(1)").fetchone()
+        if finding != "ok":
+            raise StorageDamagedError(
+                f"{file.path} is damaged ({finding}). Restore it from a backup."
+            )
+        counts = source.execute(_COUNTS).fetchone()
+        pool = create_pool(dsn)
+        stack.callback(close_engine, pool)
+        prepare_tables(pool, "log", schema.RIGHTS)
+        database = Database(pool, allows_slow_statements=True)
+        return CopyResult(database.transact_sync(copy, is_read_committed=True), *counts)
 
 
-def _copy_rows(db: sqlite3.Connection, loader: LogLoader, path: object) -> Iterator[int]:
-    """Copy all rows, and yield the number of rows of each statement."""
+def _convert_rows(
+    db: sqlite3.Connection, path: object
+) -> Iterator[tuple[str, list[dict[str, object]]]]:
+    """Yield all rows for PostgreSQL in chunks, each with the name of its table.
+
+    The first column of each source row is its aggregate's number, which is the same in both engines.
+    """
     for rows in _chunks(db, _ENTRIES):
         for row in rows:  # the copy would give a damaged entry a valid checksum
             verify_entry(row[1], row[_HEAD_WIDTH:], path)
-        loader.add_entries([_decode_entry(row) for row in rows], _numbers(rows))
-        yield len(rows)
+        yield "entries", [schema.encode_entry(_decode_entry(row), row[0]) for row in rows]
     for rows in _chunks(db, "SELECT * FROM heads"):
-        loader.add_heads({row[1]: decode_head(row) for row in rows}, _numbers(rows))
-        yield len(rows)
+        yield "heads", [schema.encode_head(row[1], decode_head(row), row[0]) for row in rows]
     for rows in _chunks(db, "SELECT * FROM sequences"):
-        loader.add_sequences({(row[0], row[1]): int.from_bytes(row[2]) for row in rows})
-        yield len(rows)
+        sequences = [
+            schema.encode_sequence(number, UUID(bytes=client), int.from_bytes(highest))
+            for number, client, highest in rows
+        ]
+        yield "sequences", sequences
 
 
 def _chunks(db: sqlite3.Connection, query: str) -> Iterator[list[Any]]:
@@ -105,11 +137,6 @@ def _chunks(db: sqlite3.Connection, query: str) -> Iterator[list[Any]]:
             size = 0
     if rows:
         yield rows
-
-
-def _numbers(rows: list[Any]) -> dict[bytes, int]:
-    """Return the aggregates' numbers by key. Both engines use the position of the first entry."""
-    return {row[1]: row[0] for row in rows}
 
 
 def _decode_entry(row: Any) -> Staged:
