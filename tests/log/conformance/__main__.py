@@ -1,5 +1,6 @@
 """The entry point of ``make conform``."""
 
+import logging
 import sys
 
 import typer
@@ -15,4 +16,5 @@ def main(arguments: list[str]) -> int:
 
 
 if __name__ == "__main__":
+    logging.disable(logging.WARNING)  # the suite injects failures
     sys.exit(main(sys.argv[1:]))

@@ -154,13 +154,13 @@ def test_a_copied_log_matches_its_source_and_accepts_new_writes(new_log, capsys,
 KILLED_BEFORE_COMMIT = """
 import os, signal, sys
 from landed.cli.app import run
-from landed.log.storage.postgres import loading
+from landed.log.storage import copy
 
-def die_afterwards(*arguments, sync_identity=loading.sync_identity):
+def die_afterwards(*arguments, sync_identity=copy.sync_identity):
     sync_identity(*arguments)
     os.kill(os.getpid(), signal.SIGKILL)
 
-loading.sync_identity = die_afterwards
+copy.sync_identity = die_afterwards
 run(["log", "copy", *sys.argv[1:]])
 """
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from random import Random
 from uuid import UUID
 
 from landed.log.ids import UserId
@@ -201,3 +202,30 @@ async def versions_keep_their_numbers_after_a_trim(log: LogUnderTest) -> None:
     await log.trim(key(), 4)
     assert await log.versions(key(), 4) == [4, 5, 6]
     assert await log.submit(_range(3)) == BelowFirstVersion(3, 4)
+
+
+@requirement(max_response_size=500)
+async def concurrent_reads_with_different_filters_get_the_same_responses_as_single_ones(
+    log: LogUnderTest,
+) -> None:
+    rng = Random(1)
+    users = [UserId(UUID(int=1)), UserId(UUID(int=2))]
+    await log.submit_all(
+        write(key(seq % 3), seq, client=rng.choice([A, B]), user=rng.choice([*users, None]))
+        for seq in range(1, 60)
+    )
+    choices = {
+        **dict.fromkeys(
+            ["from_version", "to_version", "min_event_seq", "max_event_seq"], range(1, 25)
+        ),
+        **dict.fromkeys(["min_client_seq", "max_client_seq"], range(60)),
+        **dict.fromkeys(["include_client", "exclude_client"], (A, B)),
+        **dict.fromkeys(["include_user", "exclude_user"], users),
+    }
+    reads: list[Read | GetDetails] = [GetDetails(key(number)) for number in range(4)]
+    for _ in range(100):
+        filters = {
+            name: rng.choice(values) for name, values in choices.items() if rng.random() < 0.2
+        }
+        reads.append(Read(key(rng.randrange(4)), ReadFilters(**filters)))
+    assert await log.submit_all(reads) == [await log.submit(read) for read in reads]
