@@ -7,9 +7,12 @@ from dataclasses import replace
 from functools import partial
 from random import Random
 from typing import Final
+from uuid import UUID
 
 from demo.banking.domain import Deposit, Transfer
+from landed.log.ids import EventId
 from tests.simulation.fleet.explore import simulate
+from tests.simulation.fleet.history import CallerRequest
 from tests.simulation.fleet.plan import RunPlan, add_guarantors, draw
 from tests.simulation.mutations.mutation import Simulation
 from tests.simulation.shop.databases import open_database
@@ -63,6 +66,40 @@ def _beside_a_foreign_writer(seed: int) -> RunPlan:
     )
 
 
+def _racing_a_foreign_writer(seed: int) -> RunPlan:
+    """Return a plan without faults, in which a foreign write often overtakes one of the fleet.
+
+    The replicas share a client id, so their sequences also detect races among them. Only the
+    expected version detects a race with another client.
+    """
+    return replace(_beside_a_foreign_writer(seed), faults=NO_FAULTS, commit_s=0.02)
+
+
+def _with_lost_messages(seed: int, *, attempts_max: int) -> RunPlan:
+    """Return a plan with concurrent deposits to one account, and lost requests and responses.
+
+    With one attempt, calls end with an unknown outcome. With several, they often find that another
+    call has taken the sequence of their lost write.
+    """
+    plan = _two_replicas(seed)
+    account = plan.accounts[0]
+    return replace(
+        plan,
+        accounts=(account,),
+        callers=tuple(
+            (CallerRequest(number, EventId(UUID(int=number)), Deposit(account, number)),)
+            for number in range(1, 9)
+        ),
+        faults=replace(NO_FAULTS, lose_before=0.1, lose_after=0.1, silence=0.0),
+        policy=replace(plan.policy, attempts_max=attempts_max),
+        writer_keys=(),
+        resend=0.0,
+        commit_s=0.0,
+        pause_s=0.01,
+        fault_interval_s=0.0,
+    )
+
+
 def _on_one_slow_aggregate(seed: int) -> RunPlan:
     """Return a plan whose random writers share one aggregate, with slow commits that often fail."""
     plan = _two_replicas(seed)
@@ -98,6 +135,13 @@ FLEET: Final[Simulation] = partial(_simulate_fleet, _two_replicas)
 FILE: Final[Simulation] = partial(_simulate_fleet, _on_a_file)
 POWER_CUTS: Final[Simulation] = partial(_simulate_fleet, _with_power_cuts)
 FOREIGN_WRITER: Final[Simulation] = partial(_simulate_fleet, _beside_a_foreign_writer)
+FOREIGN_RACE: Final[Simulation] = partial(_simulate_fleet, _racing_a_foreign_writer)
+UNRESOLVED_WRITES: Final[Simulation] = partial(
+    _simulate_fleet, partial(_with_lost_messages, attempts_max=1)
+)
+RETRIED_WRITES: Final[Simulation] = partial(
+    _simulate_fleet, partial(_with_lost_messages, attempts_max=5)
+)
 GUARANTORS: Final[Simulation] = partial(_simulate_fleet, _with_guarantors)
 SLOW_COMMITS: Final[Simulation] = partial(_simulate_fleet, _on_one_slow_aggregate)
 SHOP: Final[Simulation] = simulate_shop

@@ -16,7 +16,14 @@ from landed.log.commands.transitions import End, StepResult, choose_final_state
 from landed.log.ids import ClientId, EventId
 from landed.log.model import Read
 from tests.simulation.mutations.mutation import Mutation, Swap, mutation
-from tests.simulation.mutations.simulations import FLEET, FOREIGN_WRITER, GUARANTORS
+from tests.simulation.mutations.simulations import (
+    FLEET,
+    FOREIGN_RACE,
+    FOREIGN_WRITER,
+    GUARANTORS,
+    RETRIED_WRITES,
+    UNRESOLVED_WRITES,
+)
 from tests.support.simulated.event_loop import sim_loop
 
 _rule: Final = partial(mutation, simulation=FLEET)
@@ -43,6 +50,7 @@ def pool_sends_again(swap: Swap) -> None:
     rule="A request that was sent and got no response has an unknown outcome",
     patch="an unknown outcome is treated as 'not sent'",
     caught_by="a_request_reported_not_applied_has_no_event",
+    simulation=UNRESOLVED_WRITES,
 )
 def unknown_is_not_sent(swap: Swap) -> None:
     after_write = swap.original(steps, "classify_write_error")
@@ -76,6 +84,7 @@ def fresh_sequence_after_unknown(swap: Swap) -> None:
     rule="After error 2002, the log determines who owns the sequence",
     patch="'taken' is treated as this request's success",
     caught_by="every_success_is_in_the_log",
+    simulation=RETRIED_WRITES,
 )
 def taken_counts_as_success(swap: Swap) -> None:
     async def mutated(call: Any, attempt: Any, parts: Any) -> StepResult:
@@ -88,6 +97,7 @@ def taken_counts_as_success(swap: Swap) -> None:
     rule="The event id decides who owns a sequence",
     patch="any event of the fleet at that sequence counts as this request's",
     caught_by="key_reused_is_reported_only_for_reused_keys",
+    simulation=RETRIED_WRITES,
 )
 def other_id_counts_as_own(swap: Swap) -> None:
     find_owner = swap.original(steps, "find_owner")
@@ -177,6 +187,7 @@ def fingerprints_not_compared(swap: Swap) -> None:
     rule="Every write expects the version from its own attempt's catch-up",
     patch="writes carry no expected version",
     caught_by="every_success_is_in_the_log",
+    simulation=FOREIGN_RACE,
 )
 def writes_without_guard(swap: Swap) -> None:
     decide = steps.decide_write
@@ -220,6 +231,7 @@ def decided_only_once(swap: Swap) -> None:
     rule="A call that gives up after an unknown outcome reports it as unknown",
     patch="a call that gives up always reports 'not applied'",
     caught_by="a_request_reported_not_applied_has_no_event",
+    simulation=UNRESOLVED_WRITES,
 )
 def unknown_not_reported(swap: Swap) -> None:
     def mutated(obstacle: StepResult, *, is_outcome_unknown: bool) -> End:
