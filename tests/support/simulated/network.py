@@ -138,7 +138,6 @@ class SimTransport(asyncio.Transport):
         self.context = context
         self._on_lost = on_lost
         self._protocol: asyncio.BaseProtocol | None = None
-        self._is_buffered = False
         self._is_connected = False
         self._in_flight: deque[_Segment] = deque()
         self._last_due = 0.0
@@ -177,7 +176,6 @@ class SimTransport(asyncio.Transport):
 
     def set_protocol(self, protocol: asyncio.BaseProtocol) -> None:
         self._protocol = protocol
-        self._is_buffered = isinstance(protocol, asyncio.BufferedProtocol)
 
     def get_protocol(self) -> asyncio.BaseProtocol:
         assert self._protocol is not None
@@ -390,7 +388,7 @@ class SimTransport(asyncio.Transport):
                 self._is_eof_reported = True
                 self._read(self._receive_eof)
             return
-        self._read(self._receive_buffered if self._is_buffered else self._receive_data)
+        self._read(self._receive_data)
         self._receive_soon()
 
     def _read(self, step: Callable[[], None]) -> None:
@@ -417,21 +415,8 @@ class SimTransport(asyncio.Transport):
         self.peer._pump(len(data))
         protocol.data_received(data)
 
-    def _receive_buffered(self) -> None:
-        assert isinstance(self._protocol, asyncio.BufferedProtocol)
-        protocol = self._protocol
-        buffer = memoryview(protocol.get_buffer(-1)).cast("B")
-        if not len(buffer):
-            raise RuntimeError("get_buffer() returned an empty buffer")
-        count = min(len(buffer), len(self._read_buffer))
-        buffer[:count] = self._read_buffer[:count]
-        buffer.release()
-        del self._read_buffer[:count]
-        self.peer._pump(count)
-        protocol.buffer_updated(count)
-
     def _receive_eof(self) -> None:
-        assert isinstance(self._protocol, (asyncio.Protocol, asyncio.BufferedProtocol))
+        assert isinstance(self._protocol, asyncio.Protocol)
         if not self._protocol.eof_received():
             self.close()
 
