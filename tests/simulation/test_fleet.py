@@ -16,7 +16,7 @@ from tests.simulation.fleet.timeline import format_final_log, format_timeline
 pytestmark = pytest.mark.slow
 
 SEEDS = 30
-RARE = (37, 42, 44, 47, 56, 58, 67, 72, 98, 116, 517)
+RARE = (43, 47, 58, 70, 79, 123, 544)
 """Seeds that reach the rare coverage marks."""
 MANY = 2000
 
