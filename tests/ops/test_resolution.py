@@ -244,8 +244,8 @@ def test_every_incident_kind_and_stuck_work_state_has_a_resolution_test_case() -
     }
     assert {*ENDS_BY_ITSELF, *FINAL_STATES} <= states
     assert not (ENDS_BY_ITSELF | FINAL_STATES) & set(STUCK_STATES)
-    # The dashboard's tests cover device queues, and inbox/test_broker.py covers broker outages.
-    elsewhere = {"device", "broker_unavailable", "database_restored", "lost_events"}
+    # inbox/test_broker.py covers broker outages.
+    elsewhere = {"broker_unavailable", "database_restored", "lost_events"}
     elsewhere |= {"projection_stopped", "projection_stalled"}  # in test_projections.py
     elsewhere |= {"erased_conflict"}  # in test_replays.py
     elsewhere |= {"lost_retry", "unknown_after_restore"}  # in restores/test_restore.py

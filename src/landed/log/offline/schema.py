@@ -136,24 +136,6 @@ def configure_connection(connection: sqlite3.Connection) -> sqlite3.Connection:
     return connection
 
 
-def open_to_read(path: Path) -> sqlite3.Connection:
-    """Open a queue file read-only, even while another process owns it.
-
-    Raises:
-        ConfigurationError: The file does not exist.
-        IncompatibleStorageError: The file is not a queue.
-    """
-    if not path.is_file():
-        raise ConfigurationError(f"There is no queue at {path}.")
-    connection = sqlite3.connect(f"{path.absolute().as_uri()}?mode=ro", uri=True, timeout=_BUSY_S)
-    try:
-        check_format(connection, str(path))
-    except BaseException:
-        connection.close()
-        raise
-    return connection
-
-
 def prepare_file(
     connection: sqlite3.Connection, name: str, client_id: UUID | None, owner: QueueOwner
 ) -> None:
@@ -217,7 +199,7 @@ def check_format(connection: sqlite3.Connection, name: str) -> None:
         )
 
 
-# --- Reading a queue's status from its file, even while another process owns it.
+# --- Reading a queue's status from its file
 
 COLUMNS: Final = "client_seq, event_id, event_ms, type_major, type_minor, value, iv, attempted"
 """The columns that ``entry_of`` expects."""
