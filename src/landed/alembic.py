@@ -40,16 +40,17 @@ def upgrade(
 ) -> None:
     """Bring Landed's tables from the previous version to ``version``. Call it in a revision's ``upgrade``.
 
-    The SQL of a version never changes, so an old revision keeps its meaning after you upgrade Landed.
-    It needs no connection, so ``alembic upgrade --sql`` works too.
+    An old revision keeps working after you upgrade Landed.
+    This function needs no connection, so ``alembic upgrade --sql`` works too.
 
     On PostgreSQL, a later version is applied on separate connections, beside traffic. That is possible only
     if Alembic's transaction has changed and locked nothing so far. A version that ``landed migrate`` has
     already applied is skipped.
 
     Args:
-        version: The schema version, as a literal. Version 1 creates the tables. Each later version needs
-            its own call. In an empty database, it also applies the earlier ones, except with ``--sql``.
+        version: The schema version, as a literal. Version 1 creates the tables as of version 2, so version 2
+            only checks and grants. Each later version needs its own call. In an empty database, a call
+            also applies the earlier ones, except with ``--sql``.
         role: The PostgreSQL role of your application, which is granted the privileges that it needs.
             Omit it if the application connects as the owner, and on SQLite.
         tables: ``"log"`` for the tables of the event log on PostgreSQL, which store aggregates.
@@ -59,6 +60,7 @@ def upgrade(
 
     Raises:
         ConfigurationError: This release has no such version, or an argument does not apply to the database.
+        IncompatibleStorageError: The tables are from 0.1.0, or from an incompatible newer release.
     """
     from alembic import op  # noqa: PLC0415  # an optional dependency
 
@@ -66,14 +68,9 @@ def upgrade(
     dialect = context.dialect.name
     changes = scripts.read_changes(dialect, tables, version)
     grants = [] if role is None else scripts.read_grants(dialect, tables, version, role)
-    is_upgrade = version > 1 and tables == "application"
-    if is_upgrade and not context.as_sql:
-        before = migrations.read_usable_schema(context.connection, migrations.CORE).version
-        _upgrade_online(context, before, version, may_commit=may_commit)
-        if role is not None:
-            for earlier in range(before + 1, version):
-                _execute(context, scripts.read_grants(dialect, tables, earlier, role))
-    elif is_upgrade and may_commit:
+    if tables == "application" and not context.as_sql:
+        _upgrade_online(context, version, may_commit=may_commit)
+    elif tables == "application" and version > 1 and may_commit:
         with context.autocommit_block():
             _execute(context, scripts.read_upgrade(dialect, tables, version))
     else:
@@ -86,11 +83,12 @@ def _execute(context: Any, statements: list[str]) -> None:
         context.execute(text(statement.replace(":", "\\:")))  # a colon would start a parameter
 
 
-def _upgrade_online(context: Any, before: int, version: int, *, may_commit: bool) -> None:
+def _upgrade_online(context: Any, version: int, *, may_commit: bool) -> None:
     conn = context.connection
+    before = migrations.read_usable_schema(conn, migrations.CORE).version
     if not before:
         migrations.migrate_within(conn, KEY_TABLES, 1)
-    if conn.dialect.name == "postgresql" and before == version - 1:
+    elif conn.dialect.name == "postgresql" and before == version - 1:
         role = conn.scalar(text("SELECT current_user"))
         # Alembic's transaction would keep the queue locked until its last revision has ended.
         if upgrades.can_upgrade_beside(conn):

@@ -222,7 +222,7 @@ def test_the_alembic_revision_in_the_schema_guide_creates_the_same_schema_as_the
 
 # --- Frozen versions
 
-VERSIONS = range(1, CORE.newest + 1)
+VERSIONS = range(2, CORE.newest + 1)
 
 
 def load_frozen(databases, version, *kinds):

@@ -37,19 +37,20 @@ class Databases:
         else:
             self._tool("psql", url, "--no-psqlrc", "--set=ON_ERROR_STOP=1", input=script)
 
-    def catalog(self, url):
+    def catalog(self, url, *options):
         """Return every definition, privilege and recorded version, without the names of Alembic."""
-        versions = "SELECT tables, version FROM landed_migrations ORDER BY 1, 2 DESC"
+        versions = "SELECT tables, version, oldest_compatible FROM landed_migrations ORDER BY 1, 2"
         if self.cluster is None:
             rows = query(url, "SELECT sql FROM sqlite_master WHERE tbl_name LIKE 'landed%'")
             found = sorted(" ".join((sql or "").split()) for (sql,) in rows)
         else:
-            dump = self._tool("pg_dump", url, "--schema-only", "--schema=landed")
+            dump = self._tool("pg_dump", url, "--schema-only", "--schema=landed", *options)
             found = [line for line in dump.splitlines() if not line.startswith(("--", "\\"))]
             versions = versions.replace("landed_", "landed.landed_").replace(
-                "ORDER", "UNION SELECT part, number FROM landed.landed_schema ORDER"
+                "ORDER",
+                "UNION SELECT part, number, oldest_compatible FROM landed.landed_schema ORDER",
             )
-        return found, dict(reversed(query(url, versions)))
+        return found, query(url, versions)
 
     def dump(self, url, *options):
         """Return every definition and every row. The options are those of ``pg_dump``."""

@@ -116,7 +116,7 @@ def test_every_order_of_commits_lets_the_successor_be_claimed_once(app_db, level
     ],
 )
 def test_the_races_strand_a_task_if_a_change_is_left_out(app_db, successor, rule, broken):
-    (function,) = (s for s in scripts.read_changes("postgresql", "application", 2) if rule in s)
+    (function,) = (s for s in scripts.read_changes("postgresql", "application", 1) if rule in s)
     with app_db.engine.begin() as conn:
         conn.exec_driver_sql(function.replace(rule, broken))
     assert find_bad_interleaving(app_db.url, "read committed", successor, DEPARTURES[0])

@@ -70,7 +70,7 @@ class UpgradeTables(Operation):  # type: ignore[misc]
         elif wrapper.vendor == "sqlite" or wrapper.in_atomic_block:
             with transaction.atomic(wrapper.alias), borrow(wrapper.alias) as conn:
                 migrations.migrate_within(conn, migrations.CORE, self.version)
-        else:
+        elif _read_version(wrapper) < self.version:
             with django_errors(wrapper):
                 upgrades.upgrade(create_pool(wrapper.alias, 1), self.version)
 
@@ -80,6 +80,11 @@ class UpgradeTables(Operation):  # type: ignore[misc]
     def describe(self) -> str:
         """Return the description for ``migrate --plan``."""
         return f"Upgrade Landed's tables to schema version {self.version}"
+
+
+def _read_version(wrapper: Wrapper) -> int:
+    with transaction.atomic(wrapper.alias), borrow(wrapper.alias) as conn:
+        return migrations.read_usable_schema(conn, migrations.CORE).version
 
 
 def migrate(wrapper: Wrapper, version: int | None = None) -> None:

@@ -1,4 +1,4 @@
-"""Upgrade Landed's tables to schema version 2."""
+"""Check that Landed's tables have schema version 2."""
 
 from django.db import migrations
 
@@ -6,7 +6,7 @@ from landed.django import tables
 
 
 class Migration(migrations.Migration):  # type: ignore[misc]
-    """Takes blocked tasks out of the indexes that claims read."""
+    """Rejects the tables of 0.1.0, whose first migration created version 1."""
 
     atomic = False
     dependencies = (("landed", "0001_initial"),)

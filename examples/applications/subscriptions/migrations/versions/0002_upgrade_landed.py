@@ -1,4 +1,4 @@
-"""Upgrade Landed's tables to schema version 2."""
+"""Require Landed's schema version 2. Each later version gets a revision like this one."""
 
 from landed.alembic import upgrade as upgrade_landed
 

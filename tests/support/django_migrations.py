@@ -1,0 +1,31 @@
+"""Run Django's migrations on a database, in another process."""
+
+import sys
+
+from sqlalchemy import make_url
+
+from tests.support import forked
+
+_SETUP = """
+import django
+from django.conf import settings
+from django.core.management import call_command
+apps = ["django.contrib.contenttypes", "django.contrib.auth", "landed.django"]
+settings.configure(DATABASES={{"default": {database!r}}}, INSTALLED_APPS=apps)
+django.setup()
+"""
+
+
+def run_django(url: str, code: str) -> str:
+    """Run ``code`` in a project that has only Landed, and return its output."""
+    parts = make_url(url)
+    database = {
+        "ENGINE": "django.db.backends." + parts.get_backend_name().replace("sqlite", "sqlite3"),
+        "NAME": parts.database,
+        "USER": parts.username,
+        "HOST": parts.query.get("host", parts.host),
+        "PORT": parts.port,
+    }
+    done = forked.run([sys.executable, "-c", _SETUP.format(database=database) + code], timeout=120)
+    assert done.returncode == 0, done.stderr
+    return done.stdout
