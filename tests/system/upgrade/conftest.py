@@ -11,7 +11,7 @@ from tests.support.sqlite import wal_url
 from tests.system.deployment.servers import Machine
 from tests.system.upgrade.deployment import ROOT, Deployment
 
-OLD_COMMIT = "4616f772"  # 0.1.0
+OLD_COMMIT = "8b7caa05"  # 0.2.0
 
 
 @pytest.fixture(scope="session")

@@ -36,9 +36,9 @@ class Deployment:
         self.machine = machine
         self.engine = create_engine(url)
         machine.stack.callback(self.engine.dispose)
-        self.has_log = self.engine.name == "postgresql"
+        self.is_postgres = self.engine.name == "postgresql"
         with self.engine.begin() as conn:
-            key = f"id {'SERIAL' if self.has_log else 'INTEGER'} PRIMARY KEY"
+            key = f"id {'SERIAL' if self.is_postgres else 'INTEGER'} PRIMARY KEY"
             conn.execute(
                 text(
                     f"CREATE TABLE journal ({key}, step TEXT, customer TEXT, number INT, code TEXT)"
@@ -116,13 +116,13 @@ class Deployment:
     def read_dashboard(self, release: Path, path: str) -> dict:
         return self.http.get(f"{self.urls[release]}/landed/api/{path}").raise_for_status().json()
 
-    def post(self, path: str, customer: str, number: int = 0) -> None:
-        """Send a request to the web processes in turn until it succeeds. A repeat needs the same response."""
+    def post(self, path: str, customer: str, number: int = 0, release: Path | None = None) -> None:
+        """Send a request to ``release``, or to each in turn, until it succeeds. A repeat needs the same response."""
         data = {"id": f"{path}/{customer}/{number}", "customer": customer, "number": number}
         options = {"params": data, "json": data, "headers": {"Idempotency-Key": data["id"]}}
 
         def send() -> httpx.Response | None:
-            urls = list(self.urls.values())
+            urls = [self.urls[release]] if release else list(self.urls.values())
             try:
                 response = self.http.post(f"{urls[next(self.turns) % len(urls)]}/{path}", **options)
             except (httpx.NetworkError, httpx.RemoteProtocolError):
@@ -135,16 +135,20 @@ class Deployment:
 
     def order(self, customer: str) -> None:
         """Send each request of a customer's next order twice."""
-        for path in ["run", "once", "landed/hooks"] + ["command"] * self.has_log:
+        for path in ["run", "once", "landed/hooks", "command"]:
             self.post(path, customer, self.sent[customer])
             self.post(path, customer, self.sent[customer])
         self.sent[customer] += 1
         next(self.turns)  # the other release gets the next order first
 
+    def read_moves(self, release: Path, wallet: str) -> list:
+        """Return the request, amount, earlier balance and code of each of a wallet's events."""
+        return self.http.get(f"{self.urls[release]}/wallets/{wallet}").raise_for_status().json()
+
     def query(self, sql: str) -> list:
         with self.engine.connect() as conn:
             return conn.execute(
-                text(sql.replace("landed_", "landed." * self.has_log + "landed_"))
+                text(sql.replace("landed_", "landed." * self.is_postgres + "landed_"))
             ).all()
 
     def read_records(self) -> list:

@@ -4,7 +4,7 @@ import json
 import os
 import sys
 import threading
-from inspect import getfile, signature
+from inspect import getfile
 from pathlib import Path
 from typing import Annotated
 from uuid import uuid4
@@ -33,8 +33,9 @@ sender = Webhook(
 )
 hooks = landed.webhooks(sender, order_by="{customer}")
 bank = Api("bank", PROVIDER, headers={"x-code": CODE})
-new_options = dict.fromkeys({"checks_key_first"} & signature(Api).parameters.keys(), True)
-depot = Api("depot", PROVIDER, headers={"x-code": CODE}, idempotency_ttl=3600, **new_options)
+depot = Api(
+    "depot", PROVIDER, headers={"x-code": CODE}, idempotency_ttl=3600, checks_key_first=True
+)
 
 
 def record(db: Session, step: str, customer: str, number: int) -> str:
@@ -113,22 +114,57 @@ def evolve(card: Card, event: Stamped) -> Card:
     return Card(card.stamps + 1)
 
 
-if engine.name == "postgresql":
-    store = Store(landed)
-    cards = store.aggregate("card", Card(), evolve)
-    # The reset deletes nothing, so a needless rebuild shows as duplicates.
-    stamps = store.projection("stamps", version=1, reset=lambda db: None)
-
-    @stamps.on(cards, Stamped)
-    def project(event: AggregateEvent[Stamped], db: Session) -> None:
-        record(db, "projection", event.aggregate_id, event.data.number)
-
-    @app.post("/command")
-    async def post_stamp(customer: str, number: int, key: RequestKey) -> int:
-        return (await store.execute(cards[customer], stamp, number, key=key)).state.stamps
+store = Store(landed)
+cards = store.aggregate("card", Card(), evolve)
+# The reset deletes nothing, so a needless rebuild shows as duplicates.
+stamps = store.projection("stamps", version=1, reset=lambda db: None)
 
 
-# The rest produces data that only the new release writes. Short timeouts open its incidents sooner.
+@stamps.on(cards, Stamped)
+def project(event: AggregateEvent[Stamped], db: Session) -> None:
+    record(db, "projection", event.aggregate_id, event.data.number)
+
+
+@app.post("/command")
+async def post_stamp(customer: str, number: int, key: RequestKey) -> int:
+    return (await store.execute(cards[customer], stamp, number, key=key)).state.stamps
+
+
+class Moved(Event, name="moved"):
+    request: str
+    cents: int
+    balance_before: int
+    code: str
+
+
+class Wallet(Value):
+    cents: int = 0
+
+
+def evolve_wallet(wallet: Wallet, event: Moved) -> Wallet:
+    return Wallet(wallet.cents + event.cents)
+
+
+def move(wallet: Wallet, request: str, cents: int) -> list[Moved]:
+    """Record the balance that the decision saw, so that a decision on a stale state shows."""
+    return [Moved(request, cents, wallet.cents, CODE)]
+
+
+wallets = store.aggregate("wallet", Wallet(), evolve_wallet)
+
+
+@app.post("/wallets/{name}")
+async def post_move(name: str, id: str, number: int, key: RequestKey) -> int:
+    return (await store.execute(wallets[name], move, id, number, key=key)).state.cents
+
+
+@app.get("/wallets/{name}")
+async def get_moves(name: str) -> list:
+    moves = [entry.data for entry in await store.history(wallets[name])]
+    return [(move.request, move.cents, move.balance_before, move.code) for move in moves]
+
+
+# The rest produces incidents. Short timeouts open them sooner.
 
 
 def hang_on_fault(customer: str) -> None:

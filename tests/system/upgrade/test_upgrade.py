@@ -4,7 +4,7 @@ import threading
 from collections import defaultdict
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
-from itertools import product
+from itertools import pairwise, product
 
 import pytest
 
@@ -14,10 +14,11 @@ from tests.system.upgrade.deployment import NEW
 pytestmark = pytest.mark.timeout(900)
 
 WORKERS = "SELECT code FROM journal WHERE step NOT IN ('run', 'once') ORDER BY id"
-ORDERED = ("run", "once", "handler", "effect", "message", "done")
+ORDERED = ("run", "once", "handler", "effect", "message", "done", "projection")
 FOLLOW_UPS = ("after-handler", "after-done", "after-job")
 BLOCKED = {"ann": ("handler", "effect", "message"), "bob": ("done",), "eve": FOLLOW_UPS}
 """The steps that fail during a roll. A step that follows another one needs its own customer."""
+WALLETS = ("red", "blue")
 
 
 @contextmanager
@@ -52,6 +53,40 @@ def wait_for_incidents(shop, *kinds):
     wait_for(f"exactly {kinds}", lambda: tuple(row.kind for row in shop.query(query)) == kinds)
 
 
+def write_from_both(shop, name):
+    """Let both releases race for the same aggregates."""
+    first, second = shop.urls
+    amounts = range(1, 46)
+    with ThreadPoolExecutor(8) as pool:
+        for start in amounts[::3]:
+            # The faster release may win every shared command, so each also gets one of its own.
+            commands = (start, first), (start + 1, second), (start + 2, first), (start + 2, second)
+            requests = [(f"wallets/{w}", name, *command) for w in WALLETS for command in commands]
+            for sending in [pool.submit(shop.post, *request) for request in requests]:
+                sending.result()
+    for release, wallet in product(shop.urls, WALLETS):
+        moves = shop.read_moves(release, wallet)
+        check_wallet(shop, wallet, moves)
+        writers = [code for *_, code in moves[-len(amounts) :]]
+        assert set(writers) == set(map(str, shop.urls))
+        assert sum(a != b for a, b in pairwise(writers)) >= 2, "the writes did not interleave"
+
+
+def check_wallet(shop, wallet, moves):
+    """Require the one serial history that explains the client's requests and responses."""
+    balances = sorted(
+        (int(body), f"{path}/{name}/{cents}", cents)
+        for (path, name, cents), body in shop.responses.copy().items()
+        if path == f"wallets/{wallet}"
+    )
+    expected, total = [], 0
+    for balance, request, cents in balances:
+        expected.append([request, cents, total])
+        total += cents
+        assert balance == total, request
+    assert [move[:3] for move in moves] == expected
+
+
 def roll(shop, leaving, arriving, name):
     """Replace a release while ordered work waits, and require that the other release finishes it."""
     customers = {f"{customer}-{name}": steps for customer, steps in BLOCKED.items()}
@@ -67,6 +102,7 @@ def roll(shop, leaving, arriving, name):
     for customer in [*customers] * 2:
         shop.order(customer)
     wait_for("both workers", lambda: len(set(shop.query(WORKERS)[start:])) == 2)
+    write_from_both(shop, name)
     shop.stop(leaving)
 
     for fault in faults.values():
@@ -83,25 +119,25 @@ def roll(shop, leaving, arriving, name):
 
 def check_outcome(shop, others=()):
     """Require each step of each order once and in order, each of ``others`` once, and nothing else."""
-    ordered = ORDERED + ("projection",) * shop.has_log
     expected = {key: [0] for key in others}
     for customer, count in shop.sent.items():
-        expected |= {(step, customer): [*range(count)] for step in (*ordered, "job", *FOLLOW_UPS)}
+        expected |= {(step, customer): [*range(count)] for step in (*ORDERED, "job", *FOLLOW_UPS)}
     wait_for("all work", lambda: len(shop.read_records()) >= sum(map(len, expected.values())))
     wait_for("an empty queue", lambda: not shop.query("SELECT 1 FROM landed_tasks"))
     assert shop.read_dashboard(NEW, "incidents")["incidents"] == []
+    for wallet in WALLETS:
+        check_wallet(shop, wallet, shop.read_moves(NEW, wallet))
     shop.run(NEW, "doctor --history")
     shop.stop(NEW)
     actual = defaultdict(list)
     for step, customer, number, _ in shop.read_records():
         actual[step, customer].append(number)
-    assert {k: v if k[0] in ordered else sorted(v) for k, v in actual.items()} == expected
+    assert {k: v if k[0] in ORDERED else sorted(v) for k, v in actual.items()} == expected
     shop.check_logs()
 
 
 def test_rolling_forward_back_and_forward_runs_everything_once_and_in_order(old, shop, request):
     shop.start(old, "web", "worker")
-    assert shop.query("SELECT max(version) FROM landed_migrations") == [(1,)]
     with traffic(shop):
         roll(shop, old, NEW, "forward")
         roll(shop, NEW, old, "back")
@@ -112,12 +148,11 @@ def test_rolling_forward_back_and_forward_runs_everything_once_and_in_order(old,
     request.node.user_properties.append(("summary", summary))
 
 
-def test_the_old_release_loses_nothing_that_only_the_new_release_writes(old, shop):
+def test_the_old_release_continues_on_a_database_that_the_new_release_created(old, shop):
     shop.start(NEW, "web")
     shop.post("later/export", "cancelled")
     shop.run(NEW, "cancel function export --yes --reason=rehearsal")
-    if shop.has_log:
-        shop.run(NEW, "pause projection stamps --reason=rehearsal")
+    shop.run(NEW, "pause projection stamps --reason=rehearsal")
     faults = [shop.inject("hang", "hung"), shop.inject("reserve", "held", 400)]
     shop.order("ann")
     shop.post("later/export", "hung")
@@ -145,21 +180,17 @@ def test_the_old_release_loses_nothing_that_only_the_new_release_writes(old, sho
         fault.unlink()
     shop.inject("reserve", "refused", 422)
     shop.start(old, "worker")
-    # 0.1.0 runs what was held back. It lacks checks_key_first, so the refusal needs an operator.
-    wait_for_incidents(shop, "rejected", "unknown_outcome")
-    if shop.has_log:
-        wait_for_step(shop, "projection", "ann")  # it ignores the pause, as the changelog says
-    shop.stop(old)
-
-    outage.unlink()
-    shop.start(NEW, "web", "worker")
+    wait_for_incidents(shop, "rejected")
+    wait_for_step(shop, "reserved-False", "refused")
     shop.order("ann")
-    if shop.has_log:
-        shop.run(NEW, "resume projection stamps --reason=rehearsal")  # fails if the pause was lost
+    wait_for_step(shop, "after-done", "ann", 2)
+
+    shop.start(NEW, "web", "worker")
+    write_from_both(shop, "new")
+    shop.stop(old)
+    assert find_codes(shop, "projection", "ann") == []
+    shop.order("ann")
+    shop.run(NEW, "resume projection stamps --reason=rehearsal")  # fails if the pause was lost
     shop.run(NEW, "incidents resolve customer/held retry")
-    shop.run(
-        NEW,
-        "incidents resolve customer/refused mark-failed --retry --reason=rehearsal --approver=bob",
-    )
-    reservations = product(("reserve", "reserved-True"), ("held", "refused"))
+    reservations = ("reserve", "held"), ("reserved-True", "held"), ("reserved-False", "refused")
     check_outcome(shop, [("export", "hung"), ("notify", "hung"), *reservations])
