@@ -208,7 +208,7 @@ async def test_a_stream_is_not_known_to_be_repeated_unchanged(app_db, create, ex
 @on_sqlite
 @pytest.mark.parametrize(("react", "expected"), [(return_it, {}), (raise_rejected, {"7": False})])
 async def test_a_bare_status_needs_a_record_of_the_first_request(app_db, react, expected):
-    """An attempt has none if it was interrupted, or made by 0.1.0."""
+    """An attempt has none if it was interrupted."""
     shop = Shop(app_db, **DECLARED)
     script(shop, None, 422)
 
