@@ -6,7 +6,7 @@ import httpx
 import pytest
 from sqlalchemy import update
 
-from landed.db.tables import attempts
+from landed.db.tables import attempts, incidents
 from tests.support.databases import LONG_BACKOFF_S, on_sqlite
 from tests.support.sample_app import SampleApp
 
@@ -34,10 +34,16 @@ async def failing_for_four_minutes(app_db, status, deadline=None, **options):
 @pytest.mark.parametrize(
     ("next_status", "next_kinds"), [(200, []), (401, ["not_executed"]), (500, ["unknown_outcome"])]
 )
-async def test_the_incident_lasts_while_the_effect_is_retried(app_db, next_status, next_kinds):
+async def test_the_incident_lasts_while_the_effect_is_retried(
+    app_db, next_status, next_kinds, caplog
+):
     async with failing_for_four_minutes(app_db, 401) as app:
         (incident,) = await app.incidents()
         assert "Landed keeps retrying" in incident["description"]
+        assert incident["kind"] == "unauthorized"
+        assert '"kind": "unauthorized"' in caplog.text
+        stored = app_db.transact(lambda conn: conn.execute(incidents.select()).one())
+        assert stored.kind == "retries_exhausted"  # 0.2.0 knows this kind
         app.responses = lambda _: httpx.Response(next_status)
         assert await app.resolve(incident, "retry") == 200
         assert len(app.requested) == 5

@@ -250,7 +250,9 @@ def test_every_incident_kind_and_stuck_work_state_has_a_resolution_test_case() -
     elsewhere |= {"erased_conflict"}  # in test_replays.py
     elsewhere |= {"lost_retry", "unknown_after_restore"}  # in restores/test_restore.py
     # These close by themselves. See tests/worker/.
-    elsewhere |= {"task_overdue", "task_held_back", "task_never_finishes"}
+    elsewhere |= {"task_overdue", "task_held_back", "task_never_finishes", "worker_lost"}
+    elsewhere |= {"unauthorized"}  # in test_wrong_credentials.py
+    elsewhere |= {"unrecognized"}  # only a newer release resolves it
     elsewhere |= {"catch_up_failed"}  # in test_catch_up.py
     elsewhere |= {"unknown_request"}  # in test_unknown_requests.py
     assert {kind for kind, _ in STUCK_STATES.values()} == set(KINDS) - elsewhere
@@ -298,6 +300,20 @@ def test_work_in_any_stuck_state_is_listed_as_an_incident_with_actions_that_reso
         command = ["landed", "incidents", "resolve", entry["id"], "discard", "--reason", "why not"]
     assert cli_app.run([*command[1:], "--app", "resolved_app:landed"]) == 0
     assert all(one.get("progress") for one in app_db.incidents())
+
+
+@pytest.mark.parametrize("state", ["effect rejected", "outbox parked"])
+@pytest.mark.parametrize("change", [{}, {"subject_kind": "added_later"}])
+def test_an_incident_of_a_newer_kind_is_listed_without_actions(
+    app_db: AppDb, state, change, capsys
+):
+    app_db.transact(lambda conn: STUCK_STATES[state][1](conn, app_db))
+    app_db.transact(lambda conn: conn.execute(incidents.update().values(kind="novel", **change)))
+    (entry,) = app_db.incidents()
+    assert (entry["kind"], entry["actions"]) == ("unrecognized", [])
+    for command in (["list"], ["show", entry["id"]]):
+        cli_app.run(["incidents", *command, "--database", app_db.url])
+        assert "does not know the kind novel" in capsys.readouterr().out
 
 
 class RollbackError(Exception):

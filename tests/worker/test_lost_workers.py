@@ -26,7 +26,7 @@ async def lose_workers(fleet: Fleet, count: int) -> None:
 
 
 @pytest.mark.parametrize("kind", ["atomic", "def"])
-def test_the_third_lost_worker_opens_an_incident_that_a_success_closes(simulate, kind):
+def test_the_third_lost_worker_opens_an_incident_that_a_success_closes(simulate, kind, caplog):
     async def scenario(fleet: Fleet) -> None:
         fleet.enqueue(kind, 1, seconds=20)
         await lose_workers(fleet, 3)
@@ -35,13 +35,15 @@ def test_the_third_lost_worker_opens_an_incident_that_a_success_closes(simulate,
         (incident,) = await fleet.incidents()
         name = fleet.web.functions[kind].name
         assert f"`landed pause function {name}`" in incident["description"]
-        with fleet.web.engine.connect() as conn:  # 0.1.0 knows this kind
+        assert incident["kind"] == "worker_lost"
+        with fleet.web.engine.connect() as conn:  # 0.2.0 knows this kind
             assert conn.scalar(select(incidents.c.kind)) == "still_failing"
         fleet.recovered.add(1)
         await fleet.start()
         await asyncio.sleep(15)
         assert (await fleet.status(kind, 1)).state == "done"
         assert (await fleet.incidents(), fleet.count_incidents()) == ([], 1)
+        assert '"kind": "worker_lost"' in caplog.text
 
     simulate(scenario)
 
