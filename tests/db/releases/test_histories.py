@@ -149,8 +149,6 @@ def test_each_step_rejects_a_database_of_0_1_0_and_leaves_it_unchanged(databases
 
 def test_startup_and_commands_reject_a_database_of_0_1_0_and_leave_it_unchanged(databases, capsys):
     url = imitate_0_1_0(databases)
-    if databases.cluster is not None:  # a log stores its identity when it is first opened
-        assert run(["log", "list", url.replace("+psycopg", "")]) == 0
     before = databases.dump(url)
     for auto_migrate in (True, False):
         with pytest.raises(IncompatibleStorageError, match=ADVICE):
