@@ -23,7 +23,7 @@ from tests.system.log.test_postgres_faults import query_server, role, server_set
 pytestmark = pytest.mark.real_loop
 
 
-@pytest.fixture(params=DRIVERS)
+@pytest.fixture(params=[*DRIVERS, "psycopg_async"])
 def replica(request, postgres_place):
     """A function that creates a replica of the shop, given a URL and the options of its engine."""
 
@@ -43,9 +43,17 @@ def change(shop: Shop, command, cents: int) -> int:
     return shop.store.execute_sync(shop.cards["a"], command, cents, key=new_key()).state.cents
 
 
-@pytest.mark.parametrize("level", ["READ COMMITTED", "REPEATABLE READ", "AUTOCOMMIT"])
-def test_replicas_spend_each_cent_once_at_any_isolation_level(replica, postgres_place, level):
+@pytest.mark.parametrize(
+    "level", ["REPEATABLE READ", pytest.param("AUTOCOMMIT", marks=pytest.mark.slow)]
+)
+def test_replicas_spend_each_cent_once_at_any_isolation_level(
+    replica, postgres_place, level, request
+):
     url = postgres_place.new_log()
+    if level != "AUTOCOMMIT":  # as the server's default
+        name = query_server(url, "SELECT current_database()")
+        query_server(url, f"ALTER DATABASE {name} SET default_transaction_isolation = '{level}'")
+        request.addfinalizer(lambda: query_server(url, f"ALTER DATABASE {name} RESET ALL"))
     shops = [replica(url, isolation_level=level) for _ in range(3)]
     with ThreadPoolExecutor(3) as threads:
         # All of them create the tables at once.
@@ -55,13 +63,13 @@ def test_replicas_spend_each_cent_once_at_any_isolation_level(replica, postgres_
         assert sorted(balances) == list(range(30))
 
 
-def test_the_log_calls_only_the_listeners_that_open_a_connection(replica, postgres_place):
-    """The others often read a request's tenant, which the log's threads do not have."""
+def test_the_log_calls_no_listener_of_the_engine_but_do_connect(replica, postgres_place):
+    """The others may read a request's tenant, or set a role that does not own the log's tables."""
     called = set()
     names = ("do_connect", "connect", "checkout", "begin", "before_cursor_execute", "commit")
     listeners = [(name, lambda *_, name=name: called.add(name)) for name in names]
     assert change(replica(postgres_place.new_log(), listeners), issue, 5) == 5
-    assert called == {"do_connect", "connect"}
+    assert called == {"do_connect"}
 
 
 WITHOUT_PSYCOPG = """

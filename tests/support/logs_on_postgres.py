@@ -15,9 +15,8 @@ from sqlalchemy import Engine, create_engine
 from sqlalchemy.ext.asyncio import AsyncEngine, create_async_engine
 
 from landed._internal.clock import SystemClock
-from landed.db.engines import derive_log_engine
 from landed.log.limits import Limits
-from landed.log.postgres.database import create_pool
+from landed.log.postgres.connections import create_pool, create_pool_like
 from landed.log.postgres.dsn import LOG_OPTIONS, Dsn, parse_dsn
 from landed.log.storage.postgres import PostgresEngine
 from tests.support.postgres import Cluster
@@ -90,15 +89,17 @@ def connect_directly(url: str) -> psycopg.Connection[Any]:
 
 
 def create_application_engine(address: Dsn, driver: str, **options: Any) -> Engine | AsyncEngine:
-    """Return the engine that an application with one of the ``DRIVERS`` would have."""
+    """Return the engine that an application with one of SQLAlchemy's drivers would have."""
     arguments: dict[str, Any] = conninfo_to_dict(address.conninfo)
     if driver != "asyncpg":
-        return create_engine(f"postgresql+{driver}://", connect_args=arguments, **options)
+        create = create_async_engine if driver == "psycopg_async" else create_engine
+        return create(f"postgresql+{driver}://", connect_args=arguments, **options)
     translated = {name: arguments.get(name) for name in ("host", "port", "user")}
     translated |= {
         "database": arguments["dbname"],
         "server_settings": {"application_name": "landed"},
     }
+    translated["command_timeout"] = 1  # the log must ignore it, or it would cancel commits
     if address.options.get("prepare") == "off":
         translated |= {"statement_cache_size": 0, "prepared_statement_cache_size": 0}
     return create_async_engine("postgresql+asyncpg://", connect_args=translated, **options)
@@ -108,7 +109,7 @@ def create_driver_pool(driver: str, address: Dsn) -> Engine:
     """Return the log's pool for a URL on psycopg, and that of a ``Store`` on the other drivers."""
     if driver == "psycopg":
         return create_pool(address)
-    return derive_log_engine(create_application_engine(address, driver))
+    return create_pool_like(create_application_engine(address, driver))
 
 
 async def open_on_driver(driver: str, address: Dsn, limits: Limits) -> PostgresEngine:

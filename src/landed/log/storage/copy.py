@@ -23,7 +23,8 @@ from landed.db.engines import close_engine
 from landed.log.ids import AggregateKey
 from landed.log.limits import MIB
 from landed.log.model import FeedKind
-from landed.log.postgres.database import create_pool, prepare_tables
+from landed.log.postgres.connections import create_pool
+from landed.log.postgres.database import prepare_tables
 from landed.log.postgres.dsn import Dsn
 from landed.log.protocol.codec import decode_events
 from landed.log.storage.interface import LogIdentity, Staged
