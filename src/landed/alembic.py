@@ -86,9 +86,8 @@ def _execute(context: Any, statements: list[str]) -> None:
 def _upgrade_online(context: Any, version: int, *, may_commit: bool) -> None:
     conn = context.connection
     before = migrations.read_usable_schema(conn, migrations.CORE).version
-    if not before:
-        migrations.migrate_within(conn, KEY_TABLES, 1)
-    elif conn.dialect.name == "postgresql" and before == version - 1:
+    migrations.migrate_within(conn, KEY_TABLES, 1)  # startup may have created only the core tables
+    if conn.dialect.name == "postgresql" and 0 < before == version - 1:
         role = conn.scalar(text("SELECT current_user"))
         # Alembic's transaction would keep the queue locked until its last revision has ended.
         if upgrades.can_upgrade_beside(conn):

@@ -11,6 +11,8 @@ from alembic.operations import Operations
 from sqlalchemy import NullPool, create_engine
 
 from landed.alembic import upgrade
+from landed.db.engines import close_engine, open_engine
+from landed.db.migrations import migrate
 from landed.idempotency.tables import create_tables
 from tests.db.test_schema_sql import as_role, migrated, on_postgres, printed, start
 from tests.support.database_tools import databases  # noqa: F401
@@ -173,3 +175,13 @@ def test_other_tables_at_version_1_are_not_taken_for_0_1_0(databases, tables, ca
             create_tables(conn)
     assert run(["migrate", "--database", url]) == 0
     assert databases.catalog(url) == databases.catalog(migrated(databases))
+
+
+def test_alembic_adds_the_key_tables_to_those_that_a_startup_has_created(databases):
+    url = databases.create()
+    engine = open_engine(url)
+    migrate(engine)
+    close_engine(engine)
+    assert run(["migrate", "--check", "--database", url]) != 0
+    by_alembic(databases, url, [1, 2])
+    assert run(["migrate", "--check", "--database", url]) == 0
