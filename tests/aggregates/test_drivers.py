@@ -72,6 +72,18 @@ def test_the_log_calls_no_listener_of_the_engine_but_do_connect(replica, postgre
     assert called == {"do_connect"}
 
 
+@pytest.mark.parametrize("replica", ["psycopg2"], indirect=True)
+def test_a_listener_may_connect_by_itself_with_its_own_timeout(replica, postgres_place):
+    def remove_timeout(_dialect, _record, _args, parameters):
+        del parameters["connect_timeout"]
+
+    def connect(dialect, _record, args, parameters):
+        return dialect.connect(*args, connect_timeout=9, **parameters)
+
+    listeners = [("do_connect", remove_timeout), ("do_connect", connect)]
+    assert change(replica(postgres_place.new_log(), listeners), issue, 5) == 5
+
+
 WITHOUT_PSYCOPG = """
 import sys
 from importlib import import_module
