@@ -276,7 +276,7 @@ async def test_stored_payload_hashes_are_not_plain_sha256_digests(
             run_keyed(shop.landed, order, "o", email=PERSON)
             await shop.work()
     private = {
-        *("landed_receipts.fingerprint", "landed_receipt_conflicts.fingerprint"),
+        "landed_receipts.fingerprint",
         *("landed_effects.fingerprint", "landed_effects.result_digest"),
         *("landed_attempts.response_digest", "landed_idempotency_keys.fingerprint"),
     }
@@ -349,15 +349,16 @@ async def test_the_erase_command_removes_personal_data_from_all_tables_and_dupli
         assert await shop.deliver("charge.refunded", refund("ch_1", cents=5), "evt_1") == 200
         shop.responses = lambda _request: httpx.Response(200, json={"ok": True})
         await shop.work()
+        await shop.resolve(*await shop.incidents(), "reject")
         run_keyed(shop.landed, order, "o", email=PERSON)
         done = shop.notes()
 
         shown = erase()
-        assert "Would erase the data in 2 events, 2 effects, 2 jobs, 1 response" in shown
+        assert "Would erase the data in 3 events, 2 effects, 2 jobs, 1 response" in shown
         assert "backups" in shown
         assert any(b"ann.smith" in value for kept in stored(app_db).values() for value in kept)
         report = erase("--yes", "--reason", "asked to")
-        assert "Erased the data in 2 events, 2 effects, 2 jobs, 1 response" in report
+        assert "Erased the data in 3 events, 2 effects, 2 jobs, 1 response" in report
         assert "about charge/ch_2" in report
         left = stored(app_db)
         assert [name for name, kept in left.items() if b"ann.smith" in b" ".join(kept)] == []

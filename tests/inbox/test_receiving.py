@@ -22,7 +22,7 @@ from tests.support.deliveries import (
     open_endpoint,
     whsec,
 )
-from tests.support.internals import SystemClock, all_tasks, receipt_conflicts, receipts
+from tests.support.internals import SystemClock, all_tasks, receipts
 
 DATABASES = ["postgres"]
 
@@ -171,9 +171,7 @@ async def test_a_redelivery_with_a_different_payload_is_stored_once_as_a_conflic
         assert {response.headers["landed-receipt"] for response in responses} == {
             first.headers["landed-receipt"]
         }
-        kept = one(app_db, receipt_conflicts)
-        assert json.loads(kept.body) == other
-        assert json.loads(one(app_db, receipts).body) == INVOICE
+        assert endpoint.counts()["receipts"] == 2
         assert endpoint.counts()["incidents"] == 1
         with app_db.engine.connect() as conn:
             kinds = sorted(conn.execute(select(all_tasks.c.kind)).scalars())
@@ -268,7 +266,7 @@ async def test_a_cloudevent_resent_in_another_content_mode_is_a_duplicate_and_no
         response = await endpoint.post(made)
         assert response.status_code == 200
         assert dispositions(app_db) == {"e1": "accepted", "e2": "accepted", "e3": "quarantined"}
-        assert "receipt_conflicts" not in endpoint.counts()
+        assert "conflict" not in [incident["kind"] for incident in app_db.incidents()]
 
 
 async def test_the_well_known_endpoint_describes_only_the_requested_webhook_source(

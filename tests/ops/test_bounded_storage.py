@@ -190,7 +190,7 @@ async def check_history(db: AppDb, seed: int) -> None:
         events = {key for kind, key in first if kind == "event"}
         paid = {key for kind, key in first if kind == "effect"} | {f"{id}-event" for id in events}
         unknown = {key for key in paid if key.startswith("lost")}
-        await check_rows(shop, conflicts | (events & {"lost"}), unknown)
+        await check_rows(shop, conflicts, events & {"lost"}, unknown)
         for (kind, key), amount in list(first.items()):
             await submit(kind, key, amount)
         await shop.wait(0)
@@ -204,14 +204,16 @@ async def check_history(db: AppDb, seed: int) -> None:
             assert (result.key, result.succeeded) == (key, {"ok": True, "ba": False}.get(key[:2]))
 
 
-async def check_rows(shop: Shop, open_events: set[str], open_effects: set[str]) -> None:
+async def check_rows(
+    shop: Shop, conflicts: set[str], open_events: set[str], open_effects: set[str]
+) -> None:
     """Check that exactly the unfinished work is left, long after everything else has finished."""
 
     def check(db):
         def values(column, *conditions):
             return sorted(db.conn.scalars(select(column).where(*conditions)))
 
-        assert values(tables.receipts.c.event_id) == sorted(open_events)
+        assert values(tables.receipts.c.event_id) == sorted([*conflicts, *open_events])
         assert values(tables.effects.c.effect_key) == sorted(open_effects)
         assert values(all_tasks.c.key, all_tasks.c.kind == "job") == ["next year"]
         others = values(all_tasks.c.kind, all_tasks.c.kind.not_in(["job", "alert"]))
@@ -221,7 +223,7 @@ async def check_rows(shop: Shop, open_events: set[str], open_effects: set[str]) 
         attempted = set(values(tables.attempts.c.task_id))
         assert effect_ids <= attempted <= effect_ids | set(values(all_tasks.c.task_id))
         ids = values(tables.receipts.c.receipt_id) + values(tables.effects.c.effect_id)
-        assert set(values(tables.receipt_conflicts.c.receipt_id)) <= set(ids)
+        assert set(values(tables.quarantine.c.receipt_id)) <= set(ids)
         assert set(timeline.load_timelines(db, ids)) == set(ids)
         assert invariants.check(db) == []
 

@@ -235,11 +235,10 @@ async def test_a_redelivery_with_a_changed_payload_is_handled_only_if_the_operat
         assert PERSON not in str(await conflict(PERSON))
         current = await conflict(3)
         assert "data.object.cents" in current["description"]
-        for action in ("accept-both", "keep-first"):
-            assert "has changed" in (await shop.resolve(stale, action, "bob"))["title"]
-        await shop.resolve(current, "accept-both", "ann")
+        await shop.resolve(stale, "release", "bob")
         await settle(shop.landed)
-        assert amounts == [1, 3]
+        assert amounts == [1, 2]
+        assert [one["count"] for one in await shop.incidents()] == [2]
 
 
 @on_sqlite

@@ -15,7 +15,7 @@ from landed import Api, Landed
 from landed.cli.app import COMMANDS
 from landed.effects.effect import Effect
 from landed.inbox.source import Source
-from landed.ops.triage.incident_text import PAST_TENSE
+from landed.ops.triage.incident_text import RESOLUTIONS
 from landed.ops.triage.task_actions import Verb
 from tests.simulation.mutations.simulations import SHOP
 from tests.simulation.mutations.table import MUTATIONS
@@ -151,7 +151,7 @@ def test_the_random_scenario_generator_produces_every_step_type_that_it_defines(
 
 def test_the_random_scenario_generator_lists_every_operator_action() -> None:
     about_requests = {"release-key", "respond"}  # no request of the model needs an operator
-    assert {*ACTIONS, *about_requests} == {*PAST_TENSE, *get_args(Verb)}
+    assert {*ACTIONS, *about_requests} == {*RESOLUTIONS, *get_args(Verb)}
 
 
 def test_the_random_scenario_runner_calls_every_operator_cli_command_not_explicitly_exempted() -> (

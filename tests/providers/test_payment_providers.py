@@ -318,7 +318,7 @@ async def test_mollies_url_token_is_required_and_is_not_stored(app_db):
 
 
 @pytest.mark.slow
-async def test_payload_conflicts_are_grouped_into_one_incident_per_set_of_differing_fields(app_db):
+async def test_a_conflict_names_the_differing_fields_that_are_not_volatile(app_db):
     def deliveries(**changes):
         data = {"cents": 5, "lines": [{"at": 1}], "seen": 1} | changes
         return [
@@ -329,12 +329,11 @@ async def test_payload_conflicts_are_grouped_into_one_incident_per_set_of_differ
         for field, first, second in (("lines", [{"at": 1}], [{"at": 2}]), ("seen", 1, 2)):
             await shop.post(*deliveries(**{field: first}), *deliveries(**{field: second}))
         await shop.post(*deliveries(cents=5, seen=1), *deliveries(cents=6, seen=2))
-        found = sorted((one["description"], one["count"]) for one in await shop.incidents())
+        (incident,) = await shop.incidents()
         assert len(shop.notes()) == 6
-    assert [(text.split(": ")[1].split(". ")[0], count) for text, count in found] == [
-        ("data.cents, data.seen", 2),
-        ("data.seen", 2),
-    ]
+    assert incident["count"] == 4
+    assert "(data.seen)" in str(incident["details"])
+    assert "(data.cents, data.seen)" in str(incident["details"])
     async with Shop(app_db, Paddle(SECRET), "transaction.paid", volatile="data.seen") as shop:
         headers, body, _ = deliveries(seen=3)[0]  # it was stored before the field was listed
         assert shop.source.receive_sync(headers, body).headers["landed-disposition"] == "duplicate"

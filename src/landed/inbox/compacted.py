@@ -60,7 +60,7 @@ def deleted_until(conn: Connection, source: str) -> int | None:
 
 
 def conflict_digest(identity: bytes, fingerprint: bytes) -> bytes:
-    """Return the digest of the marker that shows that a conflicting payload was already reviewed."""
+    """Return the identity of a conflicting delivery, given that of the first event with its id."""
     return markers.digest_of("conflict", identity.hex(), fingerprint.hex())
 
 

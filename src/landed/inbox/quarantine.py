@@ -1,20 +1,19 @@
-"""Releasing and rejecting quarantined events, and accepting conflicting payloads."""
+"""Releasing and rejecting quarantined events."""
 
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import Any, Final, NamedTuple
+from typing import Final, NamedTuple
 from uuid import UUID
 
-from sqlalchemy import Connection, Row, RowMapping, insert, select, update
+from sqlalchemy import Connection, RowMapping, select, update
 
 from landed._internal.task_errors import ActionRejectedError
 from landed.db.connection import AppConnection
 from landed.db.engines import call_blocking
-from landed.db.tables import quarantine, receipt_conflicts, receipts
+from landed.db.tables import quarantine, receipts
 from landed.db.types import check_row
 from landed.inbox.classification import (
-    AcceptedEvent,
     IgnoredEvent,
     QuarantinedEvent,
     QuarantineReason,
@@ -25,18 +24,13 @@ from landed.inbox.receipts import (
     NewReceipt,
     Routes,
     close_quarantine,
-    enqueue,
     enqueue_released,
     held_position,
     new_receipt,
     route,
-    store_payload,
     store_receipts,
     stored_headers,
-    take_positions,
 )
-
-# --- Quarantined events
 
 PARSED: Final = "parsed later, and stored as new events"
 
@@ -205,74 +199,3 @@ def _not_open_error(conn: Connection, receipt_id: UUID, verb: str) -> ActionReje
     return ActionRejectedError(
         f"Cannot {verb}: the event was already {row['decision']} by {row['decided_by']}."
     )
-
-
-# --- Conflicting payloads
-
-_UNCOPIED_COLUMNS: Final = (
-    "receipt_id",
-    "identity_digest",
-    "finished_at",
-    "erased_level",
-    "headers",
-    "body",
-)
-"""The columns that are not copied from the first receipt to the second."""
-
-
-def newest_conflict(conn: Connection, receipt_id: UUID) -> Row[Any] | None:
-    """Return the row of the conflicting payload that an event's incident is about."""
-    query = select(receipt_conflicts).where(receipt_conflicts.c.receipt_id == receipt_id)
-    order = receipt_conflicts.c.received_at.desc(), receipt_conflicts.c.conflict_id.desc()
-    return conn.execute(query.order_by(*order).limit(1)).first()
-
-
-def accept(
-    db: AppConnection, receipt_id: UUID, *, source_config: SourceConfig, routes: Routes
-) -> UUID:
-    """Accept the changed payload of an event that was delivered again with different content.
-
-    The newest such payload is stored as a separate event and enqueued for its handlers. Returns
-    the new row id. Outgoing API calls that were already made under the same key are not repeated.
-
-    Raises:
-        ActionRejectedError: The payload was erased, or the current handlers do not accept it.
-    """
-    original = (
-        db.conn.execute(select(receipts).where(receipts.c.receipt_id == receipt_id))
-        .mappings()
-        .one()
-    )
-    conflict = newest_conflict(db.conn, receipt_id)
-    if conflict is None or conflict.body is None or original["event_id"] is None:
-        raise ActionRejectedError(
-            f"The conflicting payload of event {receipt_id} was erased, so it cannot be handled."
-        )
-    body = bytes(check_row(receipt_conflicts.c.body, conflict.conflict_id, conflict.body))
-    values: dict[str, Any] = {
-        name: value for name, value in original.items() if name not in _UNCOPIED_COLUMNS
-    }
-    new_id = db.new_id()
-    digest = db.context.identity_digest(str(receipt_id), conflict.fingerprint.hex())
-    values |= {
-        "receipt_id": new_id,
-        "identity_digest": digest,
-        "fingerprint_form": conflict.fingerprint_form,
-        "fingerprint": conflict.fingerprint,
-        "schema_version": conflict.schema_version,
-        "disposition_reason": None,
-        "size_bytes": len(body),
-        "received_at": conflict.received_at,
-        "disposition": "accepted",
-    }
-    event = replace(stored_event(original, body), schema_version=conflict.schema_version)
-    (arrival,) = route(db.conn, [reclassify(original, event, source_config, routes)])
-    if not isinstance(arrival.disposition, AcceptedEvent):
-        raise ActionRejectedError(
-            f"The conflicting payload of event {receipt_id} cannot be handled by the current "
-            f"handlers: {', '.join(map(str, arrival.disposition))}"
-        )
-    db.conn.execute(insert(receipts).values(values))
-    store_payload(db.conn, new_id, arrival)
-    enqueue(db, [(new_id, arrival)], take_positions(db, [(new_id, arrival)]))
-    return new_id

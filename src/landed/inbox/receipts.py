@@ -27,7 +27,7 @@ from landed.db.connection import AppConnection, insert_into
 from landed.db.statements import BYTES, FLAG, ID, NUMBER, TEXT, BulkStatement, StatementParts
 from landed.db.tables import FEED_CURSOR, meta, quarantine, receipt_conflicts, receipts
 from landed.db.types import PAYLOAD, PAYLOAD_TEXT, bind_to_row, to_storable
-from landed.inbox import compacted
+from landed.inbox import compacted, legacy_conflicts
 from landed.inbox.classification import (
     TEST_IGNORED,
     TYPE_IGNORED,
@@ -45,6 +45,7 @@ from landed.inbox.classification import (
     form_name,
 )
 from landed.inbox.events import DeliveredEvent, Verified
+from landed.inbox.legacy_conflicts import CONFLICT
 from landed.worker.store import claims, incidents, tasks
 from landed.worker.store.subscriptions import Subscribers, event_topic
 
@@ -63,7 +64,9 @@ ERASED_NAMES: Final = dict.fromkeys(
 )
 """The values of a receipt whose names are erased."""
 
-_CONFLICT: Final = "receipt_conflict"
+FIELDS_PREFIX: Final = " in: "
+"""What precedes the differing fields in the description of a conflict."""
+
 _FIELDS_SHOWN: Final = 8
 _OBJECT_KEY_BYTES: Final = 8
 """Enough, because a collision only makes the events of two objects wait for each other."""
@@ -246,12 +249,10 @@ class DuplicateReceipt(NamedTuple):
 class ConflictingReceipt(NamedTuple):
     """The result of receiving an event whose id is already stored with a different payload.
 
-    The stored event is unchanged. ``is_new`` is false if this differing payload was seen
-    before.
+    ``receipt_id`` is that of the stored event, which is unchanged.
     """
 
     receipt_id: UUID
-    is_new: bool
 
 
 ReceiptResult = StoredReceipt | DuplicateReceipt | ConflictingReceipt
@@ -315,6 +316,7 @@ class _ExistingReceipt(NamedTuple):
     schema_version: str | None
     reason: str | None
     auth_method: str
+    type: str
     identity: bytes
 
 
@@ -431,6 +433,7 @@ def _read_existing(conn: Connection, digests: Sequence[bytes]) -> dict[bytes, _E
             receipts.c.schema_version,
             receipts.c.disposition_reason,
             receipts.c.auth_method,
+            receipts.c.type,
         )
         .where(receipts.c.identity_digest.in_(set(digests)))
         # Keeps retention from deleting an event that is about to get a task or an incident.
@@ -532,7 +535,10 @@ def position_for(
 
 
 def _store_quarantined(
-    db: AppConnection, new_receipts: _ReceiptsWithIds, positions: Mapping[UUID, OrderPosition]
+    db: AppConnection,
+    new_receipts: _ReceiptsWithIds,
+    positions: Mapping[UUID, OrderPosition],
+    **incident_fields: Any,
 ) -> None:
     quarantined = [
         (receipt_id, arrival, arrival.disposition, positions.get(receipt_id))
@@ -560,18 +566,16 @@ def _store_quarantined(
     for receipt_id, arrival, disposition, _ in quarantined:
         kind = disposition.reason.value
         source = arrival.verified.source
-        incidents.open_incident(
-            db,
-            incidents.NewIncident(
-                kind=kind,
-                subject_kind=RECEIPT,
-                subject_id=str(receipt_id),
-                severity="warning",
-                owner=arrival.owner,
-                description=f"{source} sent {arrival.event.type[:200]}: {disposition.detail}",
-                cause=incidents.cause_digest(kind, source, arrival.event.type),
-            ),
+        incident = incidents.NewIncident(
+            kind=kind,
+            subject_kind=RECEIPT,
+            subject_id=str(receipt_id),
+            severity="warning",
+            owner=arrival.owner,
+            description=f"{source} sent {arrival.event.type[:200]}: {disposition.detail}",
+            cause=incidents.cause_digest(kind, source, arrival.event.type),
         )
+        incidents.open_incident(db, replace(incident, **incident_fields))
 
 
 def enqueue(
@@ -610,7 +614,7 @@ def close_quarantine(db: AppConnection, receipt_id: UUID, *, to: str, by: str, w
     if result.rowcount != 1:
         return False
     claims.drop(db.conn, claims.placeholder_id(receipt_id))
-    incidents.close_subjects(db, [receipt_id], by=by, note=f"{to}: {why}", except_kind=_CONFLICT)
+    incidents.close_subjects(db, [receipt_id], by=by, note=f"{to}: {why}", except_kind=CONFLICT)
     return True
 
 
@@ -638,7 +642,7 @@ def held_position(conn: Connection, receipt_id: UUID, source: str) -> OrderPosit
     return None if row is None else OrderPosition(order_domain(source), *row)
 
 
-def store_payload(conn: Connection, receipt_id: UUID, arrival: NewReceipt) -> None:
+def _store_payload(conn: Connection, receipt_id: UUID, arrival: NewReceipt) -> None:
     """Replace a stored event's body and headers with those of the delivery that was accepted."""
     body = bind_to_row(receipts.c.body, receipt_id, arrival.event.data)
     conn.execute(
@@ -687,10 +691,10 @@ def _handle_resent(db: AppConnection, arrival: NewReceipt, existing: _ExistingRe
         sender = arrival.verified.source
         if close_quarantine(db, id, to="released", by=sender, why="resent, and now accepted"):
             enqueue_released(db, id, arrival)
-            store_payload(db.conn, id, arrival)
+            _store_payload(db.conn, id, arrival)
             return True
     elif existing.reason in _REVERSIBLE_REASONS and accept_ignored(db.conn, id):
-        store_payload(db.conn, id, arrival)
+        _store_payload(db.conn, id, arrival)
         new_receipts = [(id, arrival)]
         enqueue(
             db,
@@ -735,7 +739,7 @@ def _classify_redelivery(
 
     Returns:
         A ``DuplicateReceipt`` if the payloads match. A ``ConflictingReceipt`` if they differ; the
-        new payload is then stored for review, unless the event was erased.
+        delivery is then quarantined, unless the event was erased.
         A ``StoredReceipt`` if they match and the event, which could not be handled before, has
         now been enqueued.
     """
@@ -758,38 +762,11 @@ def _classify_redelivery(
                 )
             return StoredReceipt(existing.receipt_id, "accepted")
         return DuplicateReceipt(existing.receipt_id, existing.disposition)
-    if markers.find(db.conn, compacted.conflict_digest(existing.identity, fingerprint)):
-        return ConflictingReceipt(existing.receipt_id, is_new=False)
-    is_erased = _is_erased(db.conn, existing.receipt_id)
-    body = None if is_erased else arrival.event.data
-    conflict_id = db.new_id()
-    conflict_row = db.conn.execute(
-        insert_into(db.conn, receipt_conflicts)
-        .values(
-            conflict_id=conflict_id,
-            receipt_id=existing.receipt_id,
-            fingerprint_form=form,
-            fingerprint=fingerprint,
-            body=bind_to_row(receipt_conflicts.c.body, conflict_id, body),
-            schema_version=arrival.event.schema_version,
-            auth_key_id=arrival.verified.key_id,
-            received_at=db.now,
-        )
-        .on_conflict_do_nothing(index_elements=["receipt_id", "fingerprint"])
-        .returning(receipt_conflicts.c.conflict_id)
-    ).first()
-    if conflict_row is not None:
-        fields = [] if is_erased else _find_differences(db.conn, arrival, existing)
-        # A decision or an approval about an earlier payload must not apply to this one.
-        closed_incidents = incidents.close_subjects(
-            db, [existing.receipt_id], only=_CONFLICT, note="another payload has arrived"
-        )
-        incident = _conflict_incident(arrival, existing, fields)
-        if is_erased:  # a group of its own, because it offers other actions
-            cause = incidents.cause_digest(_CONFLICT, "erased", arrival.verified.source)
-            incident = replace(incident, severity="warning", cause=cause)
-        incidents.open_incident(db, replace(incident, is_known=bool(closed_incidents)))
-    return ConflictingReceipt(existing.receipt_id, is_new=conflict_row is not None)
+    if _is_erased(db.conn, existing.receipt_id):
+        _report_erased_conflict(db, arrival, existing)
+    elif not legacy_conflicts.is_decided(db, existing.receipt_id, fingerprint):
+        _quarantine_conflict(db, arrival, existing.identity, fingerprint, existing)
+    return ConflictingReceipt(existing.receipt_id)
 
 
 def _is_erased(conn: Connection, receipt_id: UUID) -> bool:
@@ -803,7 +780,7 @@ def _classify_deleted(
 ) -> ReceiptResult:
     """Compare a redelivered event with the marker of the deleted event that has the same id.
 
-    If the delivery needs a handler or an incident, the receipt is first restored without its payload.
+    If the deleted event needs a handler or an incident, its receipt is first restored without its payload.
     """
     stored_form = marker.details.get("form", JCS)
     is_unhandled = marker.state == compacted.UNHANDLED
@@ -814,8 +791,11 @@ def _classify_deleted(
         is_same = True
     if is_same and not (is_unhandled and isinstance(arrival.disposition, AcceptedEvent)):
         return DuplicateReceipt(UUID(bytes=marker.digest), disposition)
+    if not is_same and not marker.details.get("erased"):
+        _quarantine_conflict(db, arrival, identity, fingerprint, None)
+        return ConflictingReceipt(UUID(bytes=marker.digest))
     if not is_same and markers.find(db.conn, compacted.conflict_digest(identity, fingerprint)):
-        return ConflictingReceipt(UUID(bytes=marker.digest), is_new=False)
+        return ConflictingReceipt(UUID(bytes=marker.digest))
     row = _values_of(db, arrival, identity, db.new_id()) | {
         "fingerprint_form": stored_form,
         "fingerprint": marker.fingerprint,
@@ -851,34 +831,6 @@ def _find_differences(
     )
 
 
-def _conflict_incident(
-    arrival: NewReceipt, existing: _ExistingReceipt, fields: Sequence[str]
-) -> incidents.NewIncident:
-    """Describe a conflict. Those of one source share a cause if the same fields differ."""
-    source = arrival.verified.source
-    causes = [to_storable(field) for field in fields if field]
-    description = f"{source} repeated an event with other content"
-    # During an API upgrade the provider sends every event in two versions.
-    is_upgrade = arrival.event.schema_version != existing.schema_version
-    if is_upgrade:
-        causes = sorted(map(str, (arrival.event.schema_version, existing.schema_version)))
-        description = f"{source} sends events in versions {' and '.join(causes)}"
-    elif causes:
-        field_list = ", ".join(causes[:_FIELDS_SHOWN])
-        if len(causes) > _FIELDS_SHOWN:
-            field_list += " and more"
-        description += f" in: {field_list}. If that is harmless, use the source's option volatile"
-    return incidents.NewIncident(
-        kind=_CONFLICT,
-        subject_kind=RECEIPT,
-        subject_id=str(existing.receipt_id),
-        severity="warning" if is_upgrade else "critical",
-        owner=arrival.owner,
-        description=description,
-        cause=incidents.cause_digest(_CONFLICT, source, *causes),
-    )
-
-
 def _disposition_name(disposition: Disposition) -> str:
     match disposition:
         case AcceptedEvent():
@@ -897,6 +849,115 @@ def _reason(disposition: Disposition) -> str | None:
             return reason
         case QuarantinedEvent(reason=reason):
             return reason.value
+
+
+# --- Conflicts: deliveries that differ from the stored event with their id
+
+
+def conflict_cause(source: str, event_type: str) -> str:
+    """Return the id of the incident about a source's conflicting deliveries of one type."""
+    return incidents.cause_digest("reused id", source, event_type)
+
+
+def version_conflict_cause(source: str) -> str:
+    """Return the id of the incident about a source that sends its events in several versions."""
+    return incidents.cause_digest("several versions", source)
+
+
+def _quarantine_conflict(
+    db: AppConnection,
+    arrival: NewReceipt,
+    identity: bytes,
+    fingerprint: bytes,
+    existing: _ExistingReceipt | None,
+) -> None:
+    """Store a conflicting delivery as a quarantined event of its own, unless it has arrived before.
+
+    It takes its place in an order only when it is released, so no other event waits for it.
+
+    Args:
+        db: The connection, in a transaction.
+        arrival: The conflicting delivery.
+        identity: The digest of the first event with its id.
+        fingerprint: The delivery's keyed hash, under the scheme of the first event.
+        existing: The first event, or ``None`` if retention has deleted it.
+    """
+    # The two differ if the volatile fields have changed since the first event.
+    fingerprints = db.context.content_digest(arrival.fingerprint.digest), fingerprint
+    digests = [compacted.conflict_digest(identity, value) for value in fingerprints]
+    if markers.find_all(db.conn, digests):
+        return
+    incident_fields = {}
+    if arrival.event.parse_error is None:  # otherwise its release has to parse it first
+        detail, severity, cause = _describe_conflict(db.conn, arrival, existing)
+        hold = QuarantinedEvent(QuarantineReason.POLICY_HOLD, to_storable(detail))
+        arrival = replace(arrival, disposition=hold)
+        incident_fields = {"severity": severity, "cause": cause, "shown_kind": CONFLICT}
+    receipt_id = db.new_id()
+    if _insert_receipts(db, [arrival], digests[:1], [receipt_id]):
+        _store_quarantined(db, [(receipt_id, arrival)], {}, **incident_fields)
+        # 0.2.0 reads these too, so it does not offer to handle a redelivery a second time.
+        markers.write(db, [markers.Marker(digest) for digest in digests])
+
+
+def _describe_conflict(
+    conn: Connection, arrival: NewReceipt, existing: _ExistingReceipt | None
+) -> tuple[str, str, str]:
+    """Return the description, the severity and the cause of a conflict's incident."""
+    source = arrival.verified.source
+    event = arrival.event
+    if existing and existing.type == event.type and existing.schema_version != event.schema_version:
+        # During an API upgrade the provider sends every event in two versions.
+        versions = " and ".join(sorted(map(str, (event.schema_version, existing.schema_version))))
+        description = f"{source} sends events in versions {versions}"
+        return description, "warning", version_conflict_cause(source)
+    description = f"{source} repeated an event with other content"
+    if existing and (fields := list(filter(None, _find_differences(conn, arrival, existing)))):
+        description += FIELDS_PREFIX + ", ".join(fields[:_FIELDS_SHOWN])
+        if len(fields) > _FIELDS_SHOWN:
+            description += " and more"
+    return description, "critical", conflict_cause(source, event.type)
+
+
+def _report_erased_conflict(
+    db: AppConnection, arrival: NewReceipt, existing: _ExistingReceipt
+) -> None:
+    """Open an incident about a delivery that conflicts with an erased event, and store only its hash."""
+    form, fingerprint = _fingerprint_in(db, arrival, existing.form)
+    if markers.find(db.conn, compacted.conflict_digest(existing.identity, fingerprint)):
+        return
+    new_row = db.conn.execute(
+        insert_into(db.conn, receipt_conflicts)
+        .values(
+            conflict_id=db.new_id(),
+            receipt_id=existing.receipt_id,
+            fingerprint_form=form,
+            fingerprint=fingerprint,
+            schema_version=arrival.event.schema_version,
+            auth_key_id=arrival.verified.key_id,
+            received_at=db.now,
+        )
+        .on_conflict_do_nothing(index_elements=["receipt_id", "fingerprint"])
+        .returning(receipt_conflicts.c.conflict_id)
+    ).first()
+    if new_row is None:
+        return
+    source = arrival.verified.source
+    # A decision about an earlier delivery must not cover this one.
+    closed_count = incidents.close_subjects(
+        db, [existing.receipt_id], only=CONFLICT, note="another payload has arrived"
+    )
+    incident = incidents.NewIncident(
+        kind=CONFLICT,
+        subject_kind=RECEIPT,
+        subject_id=str(existing.receipt_id),
+        severity="warning",
+        owner=arrival.owner,
+        description=f"{source} repeated an event with other content",
+        cause=incidents.cause_digest(CONFLICT, "erased", source),
+        is_known=closed_count > 0,
+    )
+    incidents.open_incident(db, incident)
 
 
 # --- Feed cursors

@@ -18,7 +18,7 @@ from landed._internal.keys import StoredPayload, get_encryption_keys, readable
 from landed._internal.task_errors import ActionRejectedError, RetryTransactionError
 from landed.db.connection import AppConnection, insert_into
 from landed.db.statements import ID, TEXT, BulkStatement
-from landed.db.tables import audit_log, effects, receipts
+from landed.db.tables import audit_log, effects, receipt_conflicts, receipts
 from landed.inbox import quarantine
 from landed.inbox.classification import SourceConfig
 from landed.inbox.receipts import RECEIPT, Routes
@@ -237,7 +237,7 @@ KINDS: Final = tuple(_CONTENTS)
 def reveal(db: AppConnection, action: Action, kind: str, id: UUID) -> list[bytes]:
     """Return decrypted payloads for an operator to view, and record the access in the audit log.
 
-    ``kind`` is ``receipt`` for a received event's body and the newest one that conflicts with it,
+    ``kind`` is ``receipt`` for a received event's body and the conflicting ones that 0.2.0 stored,
     ``effect`` for an effect's arguments and result, or ``task`` for a job's arguments or a message's
     body. Erased payloads are omitted.
 
@@ -247,8 +247,9 @@ def reveal(db: AppConnection, action: Action, kind: str, id: UUID) -> list[bytes
     stored: list[StoredPayload | None] = [
         db.conn.scalar(select(content).where(column == id)) for column, content in _CONTENTS[kind]
     ]
-    if kind == RECEIPT and (conflict := quarantine.newest_conflict(db.conn, id)) is not None:
-        stored.append(conflict.body)
+    if kind == RECEIPT:
+        conflicts = select(receipt_conflicts.c.body).where(receipt_conflicts.c.receipt_id == id)
+        stored += db.conn.scalars(conflicts.order_by(receipt_conflicts.c.conflict_id))
     payloads = [payload for payload in map(readable, stored) if payload is not None]
     record_reveal(db, action, kind, str(id), payloads)
     return payloads

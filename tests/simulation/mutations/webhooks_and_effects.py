@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from typing import Any, Final
 from uuid import uuid4
 
 from msgspec import structs
 
 from landed._internal.fingerprint import keyed_digest
+from landed._internal.task_errors import ActionRejectedError
 from landed.cli import doctor
 from landed.db.commit_guard import CommitGuard
 from landed.effects import enqueuing
@@ -21,7 +23,16 @@ from landed.effects.rules.transitions import TABLE, EffectTrigger
 from landed.effects.store import attempts, lookups, next_step, ordering, records, state_changes
 from landed.idempotency.pending_writes import PendingWrites
 from landed.idempotency.records import KeyClaim
-from landed.inbox import broker, catch_up, classification, provider, receipts, signatures, source
+from landed.inbox import (
+    broker,
+    catch_up,
+    classification,
+    provider,
+    quarantine,
+    receipts,
+    signatures,
+    source,
+)
 from landed.inbox.classification import IgnoredEvent, QuarantinedEvent
 from landed.ops import releases
 from landed.ops.data import erasure
@@ -656,3 +667,29 @@ def hook_is_not_isolated(swap: Swap) -> None:
 @_rule("A cause pages once", "each of its failures pages", "bug_needs_one_action")
 def every_failure_pages(swap: Swap) -> None:
     swap(incidents, "_was_open", lambda *args: False)
+
+
+_CONFLICT: Final = "conflict_is_its_own_event"
+
+
+@_rule("Every conflicting delivery is kept", "a newer one replaces it", _CONFLICT)
+def only_newest_conflict_kept(swap: Swap) -> None:
+    store = swap.original(receipts, "_store_quarantined")
+    newest: dict[object, Any] = {}
+
+    def replace_earlier(db: Any, new_receipts: Any, positions: Any, **incident_fields: Any) -> None:
+        for id, arrival in new_receipts if incident_fields else ():
+            key = arrival.tenant, arrival.event.id
+            if key in newest:
+                with suppress(ActionRejectedError):
+                    quarantine.reject(db, newest[key], by="Landed", why="a newer one has arrived")
+            newest[key] = id
+        store(db, new_receipts, positions, **incident_fields)
+
+    swap(receipts, "_store_quarantined", replace_earlier)
+
+
+@_rule("A conflicting delivery keeps its type", "it gets that of the first event", _CONFLICT)
+def conflict_takes_first_type(swap: Swap) -> None:
+    event = "replace(arrival.event, type=(existing or arrival.event).type)"
+    swap.edit(receipts._quarantine_conflict, "disposition=hold", f"disposition=hold, event={event}")

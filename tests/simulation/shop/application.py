@@ -36,6 +36,7 @@ from landed import (
     Tombstoned,
 )
 from landed.effects import Contract, Fence
+from tests.simulation.shop import conflicts
 from tests.simulation.shop.history import History, Work
 from tests.simulation.shop.machine import Machine
 from tests.simulation.shop.route import Route
@@ -170,6 +171,13 @@ class Shop:
         self._apis = {name: self._create_api(name, options) for name, options in app.apis.items()}
         for function in sorted(app.functions, key=lambda one: one.kind != "effect"):
             getattr(self, f"_add_{function.kind}")(function)
+        if app.has_conflicts:
+            source = conflicts.register(self.landed, app)
+            for type, id in conflicts.HANDLERS.items():
+                handle = partial(self._handle_reused, type)
+                source.on(type)(
+                    self._function(Function(id), handle, event=ReceivedEvent, db=self._session)
+                )
         if app.hook:
             self.landed.around(self._faulty_hook)
         if app.is_ordinary:
@@ -413,6 +421,10 @@ class Shop:
                 event = ReceivedEvent[Card if mode == "card" else Plan]
         handler = self._function(function, handle, event=event, db=self._session)
         self._source.on(function.type, **options)(handler)
+
+    def _handle_reused(self, type: str, event: ReceivedEvent, db: Any) -> Calls:
+        work = _work("event", event.object["item"])
+        yield self.record(db, "handled_reused", work, type=type, header=event.headers["item"])
 
     def _add_job(self, function: Function) -> None:
         def run(db: Any, item: str, user: str) -> Calls:

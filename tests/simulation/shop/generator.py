@@ -10,6 +10,7 @@ from dataclasses import replace
 from random import Random
 from typing import Any, Final
 
+from tests.simulation.shop.conflicts import add_conflicts
 from tests.simulation.shop.outages import (
     add_database_outage,
     add_refused_repeats,
@@ -78,7 +79,7 @@ def generate(seed: int) -> Scenario:
     elif draw < 0.4:
         scenario = add_routine_events(scenario, rng)
     scenario = add_database_outage(add_refused_repeats(scenario))
-    return add_superseded_writes(add_replayed_refusals(scenario))
+    return add_conflicts(add_superseded_writes(add_replayed_refusals(scenario)))
 
 
 def _add_batches(scenario: Scenario) -> Scenario:

@@ -10,6 +10,7 @@ from itertools import combinations, pairwise, product
 from math import inf
 from typing import Any, Final
 
+from tests.simulation.shop import conflicts
 from tests.simulation.shop.deployment import Deployment
 from tests.simulation.shop.history import Fact, Work
 from tests.simulation.shop.scenario import Order
@@ -18,6 +19,7 @@ from tests.simulation.shop.world import KEY_TTL_S, TRANSIT_S
 INVARIANTS: Final = {
     "only_committed_work_runs": "Work runs only if its transaction committed, and as its tenant",
     "only_authentic_events_are_accepted": "A webhook is acknowledged if, and only if, it is signed",
+    "conflict_is_its_own_event": "Each acknowledged delivery under a reused id is handled once by its own type's handler, is rejected by an operator, or has an open incident",
     "request_commits_once": "An idempotent function commits at most once per key",
     "request_outlasts_an_outage": "After a short outage of the database, a retry under `once` gets the route's response, and no incident opens",
     "task_commits_once": "A handler, job or done function commits once, plus once per replay",
@@ -139,6 +141,9 @@ class Oracle:
             if not self._find(verb, source, with_lost=True):
                 yield f"{work} ran, but nothing committed has caused it"
 
+    def _conflict_is_its_own_event(self) -> Iterator[str]:
+        return conflicts.find_mishandled(self._history)
+
     def _request_commits_once(self) -> Iterator[str]:
         counts = Counter((fact.work, fact.key) for fact in self._find("requested"))
         yield from (f"{key} committed {count} times" for key, count in counts.items() if count > 1)
@@ -171,7 +176,7 @@ class Oracle:
                 runs, allowed = self._find(verb, work), 1
                 if work.kind == "handler":
                     allowed += sum(f.kind in ("replay", "event") for f in self._find("replayed"))
-                    # A conflict that an operator has accepted is an event too, and is replayed.
+                    # A conflict that an operator has released is an event too, and is replayed.
                     allowed *= 1 + len(self._find("duplicated", work.of("event")))
                     runs = self._runs_by_notice(work)[-1]
                 elif work.kind == "done":  # an operator can repeat a rejected effect
@@ -552,7 +557,7 @@ class Oracle:
         return bool(is_repeated or self._is_decided(work))
 
     def _first_attempts_keep_their_order(self) -> Iterator[str]:
-        # A dry run and an accepted conflict call handlers outside the order.
+        # A dry run and a released conflict call handlers outside the order.
         if any(self._find(verb) for verb in ("restored", "previewed", "duplicated")):
             return
         events = [
@@ -874,6 +879,7 @@ class Oracle:
             or self._obsolete(incidents)
             or self._skipped(incidents)
             or self._unstarted_debounced_jobs()
+            or any(conflicts.find_lost(self._history, incidents))
         )
 
     def next_due_s(self) -> float | None:
@@ -895,6 +901,8 @@ class Oracle:
         for work in self._stuck(incidents):
             state = "".join(f" and is {f.state}" for f in self._find("reported", work)[-1:])
             fail("work_ends_or_has_an_incident", f"{work} has no incident{state}")
+        for work in conflicts.find_lost(self._history, incidents):
+            fail("conflict_is_its_own_event", f"{work} was acknowledged, and is lost")
         for work in self._obsolete(incidents):
             fail("superseded_write_ends", f"{work} waits for an operator")
         for work in self._abandoned(incidents):
@@ -919,15 +927,14 @@ class Oracle:
             return 1 if self._has_notices else len(payloads)
 
         acknowledged, delivered = (self._find(v, work) for v in ("acknowledged_event", "delivered"))
-        conflicts = [
+        shown = [
             fact
             for fact in self._find("shown", work)
             if fact.kind in ("conflict", "erased_conflict")
         ]
-        is_shown = bool(conflicts)
+        is_shown = bool(shown)
         is_reimported = delivered[0].flaw not in same and any(  # a backfill has the usual payload
-            is_shown and fact.number < conflicts[0].number
-            for fact in self._find("backfilled", work)
+            is_shown and fact.number < shown[0].number for fact in self._find("backfilled", work)
         )
         if is_shown and count_payloads(delivered) == 1 and not is_reimported:
             fail("incident_is_true", f"{work} is a conflict, but no field that counts differs")

@@ -6,6 +6,7 @@ import json
 import re
 from typing import Any, Final
 
+from tests.simulation.shop import conflicts
 from tests.simulation.shop.deployment import Deployment
 from tests.simulation.shop.history import Work
 from tests.simulation.shop.scenario import Operate
@@ -24,12 +25,13 @@ ACTIONS: Final = {
     "cancel": "discarded",
     "reject": "discarded",
     "release": "released",
-    "accept-both": "duplicated",
     "keep-first": "acknowledged",
     "acknowledge": "acknowledged",
     "resume": "acknowledged",
 }
 """The fact that each action records about the work that it applies to."""
+_ACTIONS_ON_COPIES: Final = {"release": "duplicated", "reject": "acknowledged"}
+"""The facts for a changed copy of an event, which has the same ``Work`` as the original."""
 _PREFERRED: Final = (
     *(
         "mark-succeeded",
@@ -44,7 +46,6 @@ _PREFERRED: Final = (
 )
 FINAL_STATES: Final = ("succeeded", "cancelled", "rejected", "given_up", "ignored")
 _NO_TASK: Final = ("quarantined", "conflict", "erased_conflict", "lost_events", "stopped")
-_NEED_A_HANDLER: Final = ("release", "accept-both")
 _FUNCTION: Final = re.compile(r"\b([edjht]\d+)(?:_\d+)?\b")
 _ITEM: Final = re.compile(r"\bi(\d+)\b")
 _HANDLE: Final = re.compile(r"(?:job|effect)_[0-9a-f]+|[0-9a-f]{64}|[0-9a-f]{8}-[0-9a-f-]{27}")
@@ -253,8 +254,8 @@ class Operator:
     def _can_help(self, incident: Json, action: str) -> bool:
         """Return ``False`` for an action that needs a deploy first."""
         app, works = self._deployment.app, incident["works"]
-        if action in _NEED_A_HANDLER:
-            return any(can_handle(app, work) for work in works)
+        if action == "release":
+            return any(work.item in conflicts.ITEMS or can_handle(app, work) for work in works)
         is_runnable = incident["kind"] != "unreadable" and all(app.get(w.function) for w in works)
         return is_runnable or action not in ("retry", "mark-failed")
 
@@ -277,14 +278,17 @@ class Operator:
             history.record_stored("resumed")
         status, response = await self._send(f"incidents/{incident['id']}", body, repeats=repeats)
         if status != 200:
-            if status != 409 or action not in _NEED_A_HANDLER or self._can_help(incident, action):
+            if status != 409 or action != "release" or self._can_help(incident, action):
                 what = f"{action} of {incident['subject']} {incident['summary']}"
                 history.fail("offered_action_works", f"{what}: {status} {response['title']}")
             return
         history.record_stored("resolved", action=action, kind=incident["kind"])
         for work in works:
             facts = {"action": action, "kind": incident["kind"], "result": body.get("result")}
-            history.record_stored(ACTIONS[action], work, **facts)
+            is_copy = incident["kind"] == "conflict" and work.item not in conflicts.ITEMS
+            history.record_stored(
+                (_ACTIONS_ON_COPIES if is_copy else ACTIONS)[action], work, **facts
+            )
             if (action, incident["kind"], work.kind) == ("discard", "unsettled", "effect"):
                 history.record_stored("discarded", work.of(work.function.replace("e", "d")))
             if not is_justified:

@@ -18,7 +18,7 @@ from unittest.mock import patch
 
 from landed import ConfigurationError, LandedError
 from landed.testing import invariants as check_records
-from tests.simulation.shop import generator
+from tests.simulation.shop import conflicts, generator
 from tests.simulation.shop import scenario as steps
 from tests.simulation.shop.application import Calls, activate, arguments_of, from_timestamp
 from tests.simulation.shop.databases import Database
@@ -270,6 +270,13 @@ class Run:
             )
         elif response.is_success:
             senders.acknowledge(app, delivered)
+
+    async def _reuse_id(self, step: steps.ReuseId) -> None:
+        process, work = self._process(step.process), self._work("event", step.item, step.tenant)
+        if process.shop.app.has_conflicts:
+            sending = process.client.post(**conflicts.create_request(work))
+            (await self._deployment.call(process, sending)).raise_for_status()
+            self._history.record_stored("acknowledged_reused", work)
 
     async def _order(self, step: steps.Order) -> None:
         deployment, machine = self._deployment, self._machine

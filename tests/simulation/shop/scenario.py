@@ -95,6 +95,8 @@ class App(Data):
     """Only routine events happen to it, so it must need no operator."""
     has_route: bool = False
     """It has a route with ``once``, in FastAPI if it ``is_async``, and otherwise in Flask."""
+    has_conflicts: bool = False
+    """It has a second source, whose sender reuses ids. See ``conflicts.py``."""
 
     def get(self, id: str) -> Function | None:
         return next((one for one in self.functions if one.id == id), None)
@@ -167,6 +169,15 @@ class Deliver(Data):
     flaw: str = ""
     """``"forged"``; ``"changed"`` or ``"altered"`` for another payload under the event's id; ``"missed"`` for an
     event that is only in Stripe's list; or ``"garbled"`` for a message that cannot be decoded."""
+    tenant: int = 0
+    process: int = 0
+
+
+@data
+class ReuseId(Data):
+    """Send an event whose id other events have too. A repeated step is a redelivery."""
+
+    item: int
     tenant: int = 0
     process: int = 0
 

@@ -201,6 +201,10 @@ def add_large_incidents(shop: Shop, count: int) -> None:
         shop.enqueue(shop.charge, "model", "lost")
         shop.request("POST", "/once?outcome=failing", 500)
         shop.drain("handle", "effect", "reconcile", "housekeeping")
+    shop.deliver("order.paid", "reused")
+    shop.drain("handle")
+    with copying(shop, count, event_id="event_id"):
+        shop.deliver("order.paid", "reused", about="flood")
 
 
 def add_many_incidents(shop: Shop, count: int) -> None:

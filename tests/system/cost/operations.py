@@ -166,6 +166,7 @@ def list_operations(shop: Shop) -> Iterator[tuple[str, Operation]]:
             yield f"round {loop.name}", partial(Shop.run_round, name=loop.name)
     yield "job", _run_job
     yield "webhook", _run_webhook
+    yield "conflicting webhook", _deliver_conflict
     yield "effect", _run_effect
     yield "message", _send_message
     yield "enqueue behind a key", _enqueue_behind_key
@@ -231,6 +232,11 @@ def _run_job(shop: Shop) -> None:
 def _run_webhook(shop: Shop) -> None:
     shop.deliver("order.returned", "new")
     _run_until(shop, "handle", "returned")
+
+
+def _deliver_conflict(shop: Shop) -> None:
+    for about in ("", "another"):
+        shop.deliver("order.paid", "reused", about=about)
 
 
 def _run_effect(shop: Shop) -> None:

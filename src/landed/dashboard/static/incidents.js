@@ -212,7 +212,7 @@ function row(item) {
     isViewOnly ? null : [payloadButton(payload, () => item.id), payload]);
 }
 
-/** Return a card on which one unknown outcome of a group is resolved alone. */
+/** Return a card on which one subject of a group is resolved alone. */
 function member(incident) {
   const card = create(incident, true);
   draw(card, incident);

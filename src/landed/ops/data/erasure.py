@@ -12,6 +12,7 @@ import json
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
+from operator import attrgetter
 from typing import Any, Final
 from uuid import UUID
 
@@ -83,7 +84,8 @@ def find_matches(db: AppConnection, reference: str, tenant: str | None = None) -
     """Find the stored events, effects and jobs that have ``reference`` as subject, key or id.
 
     The result also has the effects, jobs and messages that the matches caused, the events that
-    caused matching effects, and what earlier erasures of ``reference`` left because it was unfinished.
+    caused matching effects, the deliveries that conflict with matching events, and what earlier
+    erasures of ``reference`` left because it was unfinished.
 
     Args:
         db: A connection in a read-only transaction.
@@ -119,8 +121,24 @@ def find_matches(db: AppConnection, reference: str, tenant: str | None = None) -
     matches.receipts |= _existing_ids(
         conn, receipts.c.receipt_id, origins
     )  # some may have been deleted
+    matches.receipts |= _find_conflicts(conn, matches.receipts)
     matches.needed = set(_find_needed(conn, matches))
     return matches
+
+
+def _find_conflicts(conn: Connection, receipt_ids: Collection[UUID]) -> set[UUID]:
+    """Return the unhandled deliveries under the ids of these events, unless they name another subject.
+
+    They have caused no work by which they could be found.
+    """
+    identify = attrgetter("source", "event_source", "event_id", "tenant")
+    events = [row for row in _select_rows(conn, receipts.c.receipt_id, receipt_ids) if row.event_id]
+    names = {(identify(row), subject) for row in events for subject in (row.subject, None)}
+    return {
+        row.receipt_id
+        for row in _select_rows(conn, receipts.c.event_id, {row.event_id for row in events})
+        if row.disposition in ("quarantined", "rejected") and (identify(row), row.subject) in names
+    }
 
 
 def _find_by_key(conn: Connection, reference: str) -> Iterator[UUID]:
@@ -364,8 +382,8 @@ between.
 def erase_receipt_payloads(db: AppConnection, ids: Sequence[UUID]) -> None:
     """Erase the bodies and headers of the stored events with these row ids.
 
-    Also erase the bodies of conflicting redeliveries, and of finished outbox messages that the
-    events caused.
+    Also erase the conflicting bodies that 0.2.0 stored, and the bodies of finished outbox messages
+    that the events caused.
     """
     if not ids:
         return

@@ -1,0 +1,172 @@
+"""A delivery that differs from the stored event with its id is a quarantined event of its own."""
+
+import asyncio
+import json
+from typing import Any
+
+import pytest
+from sqlalchemy.ext.asyncio import AsyncSession
+from sqlalchemy.orm import Session
+
+from landed import ReceivedEvent
+from landed.inbox import ProviderEvent
+from landed.providers import Webhook
+from tests.db.test_encryption import stored
+from tests.ops.test_replays import sync_and_async
+from tests.ops.test_retention import event_ids, expire
+from tests.support.databases import AppDb
+from tests.support.internals import run
+from tests.support.sample_app import SampleApp, note
+
+
+def read(headers: Any, body: bytes) -> ProviderEvent:
+    version, subject = headers.get("version"), json.loads(body).get("customer")
+    return ProviderEvent(headers["id"], headers["type"], schema_version=version, subject=subject)
+
+
+class Bank(SampleApp):
+    """An application whose handlers note their own type, the event's header and its amount."""
+
+    def __init__(self, db: AppDb, driver: str | None = None, **options: Any) -> None:
+        super().__init__(db, driver)
+        provider = Webhook(
+            "bank", verify=lambda *_: True, read=read, headers=["id", "type", "version"]
+        )
+        self.source = self.landed.webhooks(provider, **options)
+
+        @self.landed.effect(self.api, key="{cents}")
+        async def thank(api: Any, cents: int) -> None:
+            await api.post("/")
+
+        def add_handler(type: str) -> None:
+            def handle(event: ReceivedEvent, db: Session) -> None:
+                db.execute(note(f"{type} {event.headers['type']} {event.object['cents']}"))
+                thank.later(db, event.object["cents"])
+
+            async def handle_async(event: ReceivedEvent, db: AsyncSession) -> None:
+                await db.run_sync(lambda session: handle(event, session))
+
+            self.source.on(type, name=type)(handle_async if driver else handle)
+
+        add_handler("paid")
+        add_handler("refunded")
+
+    async def send(
+        self, type: str, cents: int, id: str = "p1", version: str = "1", **body: Any
+    ) -> str:
+        headers = {"id": id, "type": type, "version": version}
+        response = await self.http("POST", "/bank", json={"cents": cents, **body}, headers=headers)
+        return response.raise_for_status().headers["landed-disposition"]
+
+    async def members(self, incident: dict[str, Any]) -> list[dict[str, Any]]:
+        page = await self.http("GET", f"/api/incidents/{incident['id']}/items")
+        return [item["incident"] for item in page.json()["items"]]
+
+
+def alerted_severities(caplog: pytest.LogCaptureFixture) -> list[str]:
+    alerts = [record.getMessage() for record in caplog.records if record.name == "landed.alerts"]
+    return [json.loads(alert.removeprefix("receipt_conflict "))["severity"] for alert in alerts]
+
+
+@sync_and_async
+async def test_each_conflict_is_decided_alone_and_reaches_the_handler_of_its_own_type(
+    app_db, driver
+):
+    async def send_all() -> None:
+        await bank.send("paid", 1)
+        await bank.send("paid", 2)
+        await bank.send("paid", 3, memo="x")
+        await bank.send("refunded", 4)
+        await bank.work()
+
+    async with Bank(app_db, driver) as bank:
+        await send_all()
+        await send_all()
+        assert bank.notes() == ["paid paid 1"]
+        payments, refund = await bank.incidents()
+        second, third = await bank.members(payments)
+        assert dict(second["details"])["Differs in"] == "cents"
+        assert dict(third["details"])["Differs in"] == "cents, memo"
+        for incident, action in (second, "release"), (third, "reject"), (refund, "release"):
+            assert await bank.resolve(incident, action) == 200
+        for _ in range(2):
+            await send_all()
+            assert bank.notes() == ["paid paid 1", "paid paid 2", "refunded refunded 4"]
+            assert await bank.incidents() == []
+            expire(app_db, days=400)
+        assert event_ids(app_db) == []
+
+
+async def test_a_flood_under_one_id_pages_once_for_each_type_and_holds_up_no_key(app_db, caplog):
+    async with Bank(app_db, order_by="{account}") as bank:
+        await bank.send("paid", 0, account="a")
+        await asyncio.gather(
+            *(
+                bank.send(("paid", "refunded")[n % 2], n, account="a", **{f"field{n}": 1})
+                for n in [*range(1, 21)] * 2
+            )
+        )
+        await bank.send("paid", 99, id="p2", account="a")
+        await bank.work()
+        assert bank.notes() == ["paid paid 0", "paid paid 99"]
+        assert [(one["kind"], one["count"]) for one in await bank.incidents()] == [
+            ("conflict", 10)
+        ] * 2
+    assert alerted_severities(caplog) == ["critical"] * 2
+
+
+async def test_an_api_upgrade_is_one_warning_but_another_type_is_critical(app_db, caplog):
+    async with Bank(app_db) as bank:
+        for type in ("paid", "refunded"):
+            await bank.send(type, 1, id=type)
+            await bank.send(type, 1, id=type, version="2", added=1)
+        await bank.send("refunded", 2, id="paid", version="2")
+        await bank.work()
+        assert [one["count"] for one in await bank.incidents()] == [2, 1]
+    assert sorted(alerted_severities(caplog)) == ["critical", "warning"]
+
+
+async def test_a_field_that_became_volatile_after_the_first_event_makes_no_second_conflict(app_db):
+    async with Bank(app_db) as bank:
+        await bank.send("paid", 1, attempt=1)
+    async with Bank(app_db, volatile=["attempt"]) as bank:
+        for attempt in (1, 2):
+            await bank.send("paid", 2, attempt=attempt)
+        assert [one["count"] for one in await bank.incidents()] == [1]
+
+
+async def test_after_retention_a_redelivery_is_a_duplicate_and_a_conflict_can_be_released(app_db):
+    async with Bank(app_db) as bank:
+        await bank.send("paid", 1)
+        await bank.work()
+        expire(app_db, days=400)
+        assert event_ids(app_db) == []
+        assert await bank.send("paid", 1) == "duplicate"
+        assert await bank.send("refunded", 2) == "conflict"
+        expire(app_db, days=400)
+        await bank.resolve(*await bank.incidents(), "release")
+        assert bank.notes() == ["paid paid 1", "refunded refunded 2"]
+
+
+@pytest.mark.parametrize("reference", ["ann", "thank/1"])
+async def test_an_erasure_covers_the_conflicts_of_its_subject_once_they_are_decided(
+    app_db, reference
+):
+    def erase() -> int:
+        return run(["erase", reference, "--names", "--yes", "--database", app_db.url])
+
+    def is_stored(text: bytes) -> bool:
+        return any(text in value for values in stored(app_db).values() for value in values)
+
+    async with Bank(app_db) as bank:
+        await bank.send("paid", 1, customer="ann", street="Elm Street")
+        await bank.send("paid", 2, street="Elm Street")
+        await bank.send("refunded", 3, customer="bob", street="Oak Street")
+        await bank.work()
+        own, _ = await bank.incidents()
+        assert erase() == 1
+        await bank.resolve(own, "reject")
+        assert erase() == 0
+        await bank.send("paid", 4, street="Elm Street")
+        assert (is_stored(b"Elm Street"), is_stored(b"Oak Street")) == (False, True)
+        assert [one["kind"] for one in await bank.incidents()] == ["conflict", "erased_conflict"]
