@@ -9,6 +9,8 @@ import threading
 import time
 from typing import Final, NewType, Protocol
 
+from landed._internal.process import PerProcess
+
 WallMs = NewType("WallMs", int)
 """Milliseconds since the Unix epoch on some host. Use only for storage and display."""
 
@@ -86,7 +88,7 @@ class NonDecreasingClock:
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
-        self._lock = threading.Lock()
+        self._lock = PerProcess(threading.Lock)
         self._anchor_us = int(clock.wall_ms()) * 1000
         self._last_us = self._anchor_us
         self._anchor_ms = clock.monotonic_ms()
@@ -96,7 +98,7 @@ class NonDecreasingClock:
 
         The result never decreases between calls.
         """
-        with self._lock:
+        with self._lock.get():
             wall_us = int(self._clock.wall_ms()) * 1000
             elapsed_ms = self._clock.monotonic_ms() - self._anchor_ms
             expected_us = self._anchor_us + int(elapsed_ms * 1000)
@@ -115,7 +117,7 @@ class NonDecreasingClock:
         """
         behind_us = stored_us - self.now_us()
         if behind_us > 0:
-            with self._lock:
+            with self._lock.get():
                 self._last_us = max(stored_us, self._last_us)
                 self._anchor_us = self._last_us
                 self._anchor_ms = self._clock.monotonic_ms()

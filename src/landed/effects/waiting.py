@@ -77,7 +77,7 @@ async def wait_for_effect(
         until = deadline
         if frees_thread:
             until = min(deadline, blocking.now_s() + max(_IDLE_WAIT_S - age_s, _IDLE_CHECK_S))
-        await runtime.waiters.wait(subject, find_unfinished, deadline=until)
+        await runtime.waiters.get().wait(subject, find_unfinished, deadline=until)
         return await runtime.database.read(read)
 
     deadline = blocking.now_s() + (DEFAULT_WAIT_S if timeout_s is None else timeout_s)

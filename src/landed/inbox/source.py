@@ -27,6 +27,7 @@ from landed._internal.durations import parse_duration
 from landed._internal.errors import ConfigurationError, StorageError
 from landed._internal.fingerprint import Json
 from landed._internal.instrumentation import EventCallback
+from landed._internal.process import PerProcess
 from landed._internal.task_errors import MisuseError
 from landed._internal.tenants import parse_tenant
 from landed._internal.times import EPOCH, to_datetime_or_none
@@ -789,7 +790,7 @@ class Intake:
         self.sources: dict[str, Source] = {}
         self._app: WebhookApp | None = None
         self._logged_rejections: set[tuple[str, str]] = set()
-        self._lock = Lock()
+        self._lock = PerProcess(Lock)
 
     def add(self, source: Source) -> None:
         """Register a webhook source. Raise ``ConfigurationError`` if another one has its name."""
@@ -845,7 +846,7 @@ class Intake:
         ``runtime.prepare()`` must have been called.
         """
         runtime = self.runtime
-        with self._lock:
+        with self._lock.get():
             if self._app is None:
                 receiver = Receiver(
                     runtime.database,

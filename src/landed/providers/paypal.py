@@ -18,6 +18,7 @@ import httpx
 
 from landed._internal.clock import SystemClock
 from landed._internal.errors import require_package
+from landed._internal.process import PerProcess
 from landed._internal.signing_keys import SigningKey
 from landed._internal.times import check_aware, to_unix_us
 from landed.db.engines import call_blocking
@@ -62,7 +63,7 @@ class Certificates:
         )
         self.clock = SystemClock()
         self._certificates: dict[str, _Certificate] = {}
-        self._lock = threading.Lock()
+        self._lock = PerProcess(threading.Lock)
         self._paused_until_ms = 0.0
         self._is_failing = False
 
@@ -73,7 +74,7 @@ class Certificates:
         if not _CERTIFICATE_URL.fullmatch(url):
             return unauthenticated()
         is_paused = self.clock.monotonic_ms() < self._paused_until_ms
-        if is_paused or not self._lock.acquire(blocking=False):
+        if is_paused or not self._lock.get().acquire(blocking=False):
             return _unavailable_rejection()
         try:
             download = call_blocking(functools.partial(self._download, url))
@@ -88,7 +89,7 @@ class Certificates:
             self._paused_until_ms = self.clock.monotonic_ms() + _PAUSE_MS
             return result
         finally:
-            self._lock.release()
+            self._lock.get().release()
 
     def _download(self, url: str) -> _Certificate | RejectedDelivery:
         """Download a certificate. It is trusted because it comes from PayPal's host over TLS."""

@@ -21,6 +21,7 @@ import msgspec
 from landed._internal.config import prepare_error
 from landed._internal.errors import NotSentError, Rejected
 from landed._internal.json_values import dump_model, dump_model_as_input, is_model
+from landed._internal.process import cached_property
 from landed.effects.api import Api, format_error
 from landed.effects.call.endpoint_guard import EndpointGuard, identify_write
 from landed.effects.call.host_limits import Slot
@@ -560,7 +561,7 @@ class _EffectClient:
         self._recorder.is_key_read = True
         return self._recorder.key
 
-    @functools.cached_property
+    @cached_property
     def stripe(self) -> StripeClient:
         """A ``stripe.StripeClient`` that sends through this client. Requires ``Stripe.api()``."""
         assert isinstance(self, httpx.Client | httpx.AsyncClient)

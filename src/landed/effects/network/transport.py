@@ -32,7 +32,7 @@ import httpx
 from landed._internal.clock import Clock, SystemClock
 from landed._internal.config import unwrap_setting
 from landed._internal.errors import ConfigurationError, NotSentError, install_hint
-from landed._internal.process import on_thread, running_loop
+from landed._internal.process import PerProcess, on_thread, running_loop
 
 # --- Public addresses
 
@@ -220,7 +220,7 @@ class ConnectionPools:
         self.uses_aiohttp = http == "aiohttp"
         self._trust_env = trust_env and transport is None
         self._environment_proxies: dict[str, str] | None = None
-        self._lock = threading.Lock()
+        self._lock = PerProcess(threading.Lock)
         self._pools: dict[_PoolKey, Any] = {}
         self._in_progress: Counter[_PoolKey] = Counter()
         self._unused_since_s: dict[_PoolKey, float] = {}
@@ -254,7 +254,7 @@ class ConnectionPools:
             yield self._create_pool(proxy, is_async=is_async, is_aiohttp=False, reuse=False)
             return
         key = _PoolKey(asyncio.get_running_loop() if is_async else os.getpid(), proxy, reuse, 0)
-        with self._lock:
+        with self._lock.get():
             while not is_aiohttp and self._in_progress[key] >= _REQUESTS_PER_POOL:
                 key = key._replace(number=key.number + 1)
             if key not in self._pools:
@@ -268,7 +268,7 @@ class ConnectionPools:
         try:
             yield pool
         finally:
-            with self._lock:
+            with self._lock.get():
                 self._in_progress -= Counter([key])
                 if key.number and key not in self._in_progress and key in self._pools:
                     self._unused_since_s[key] = time.monotonic()
@@ -280,7 +280,7 @@ class ConnectionPools:
         """
         owner = asyncio.get_running_loop() if is_async else os.getpid()
         oldest_s = time.monotonic() - _KEEPALIVE_S
-        with self._lock:
+        with self._lock.get():
             for key, since_s in self._unused_since_s.items():
                 if key.owner == owner and since_s < oldest_s:
                     return self._remove(key)
@@ -315,7 +315,7 @@ class ConnectionPools:
         Later requests open new connections.
         """
         owners = (os.getpid(), running_loop())
-        with self._lock:
+        with self._lock.get():
             pools = [self._remove(key) for key in list(self._pools) if key.owner in owners]
         for pool in pools:
             if isinstance(pool, httpx.HTTPTransport):

@@ -19,6 +19,7 @@ from sqlalchemy import Connection, Engine, MetaData, event, inspect
 from sqlalchemy.orm import Session, sessionmaker
 
 from landed._internal.errors import ConfigurationError, LandedError
+from landed._internal.process import PerProcess
 from landed.db import migrations
 from landed.db.engines import watch_engine
 from landed.frameworks.flask.contexts import find_shared, sharing
@@ -46,7 +47,7 @@ class FlaskDatabase:
         self._apps: weakref.WeakSet[flask.Flask] = weakref.WeakSet()
         self._requests: Counter[object] = Counter()
         """The requests in progress, by database URL."""
-        self._lock = threading.Lock()
+        self._lock = PerProcess(threading.Lock)
         factory = db.session.session_factory
         self.sessions: sessionmaker[Session] = sessionmaker(
             class_=_with_app_context(factory.class_, self), **factory.kw
@@ -115,7 +116,7 @@ class FlaskDatabase:
                 application, which uses a different database.
         """
         url = self.engine.url
-        with self._lock:
+        with self._lock.get():
             if any(count for other, count in self._requests.items() if other != url):
                 raise ConfigurationError(
                     "Two Flask applications with different databases use one Landed object at the same "
@@ -124,7 +125,7 @@ class FlaskDatabase:
             self._requests[url] += 1
 
         def end() -> None:
-            with self._lock:
+            with self._lock.get():
                 self._requests -= Counter([url])
 
         return end
@@ -163,7 +164,7 @@ class FlaskDatabase:
             return
         if app is None or previous is None or app is previous:
             return
-        with self._lock:
+        with self._lock.get():
             engine = app.extensions[_ENGINE]
             is_other_database = engine.url != previous.extensions[_ENGINE].url
             if is_other_database and self._requests:
@@ -274,7 +275,10 @@ class FlaskRuntime(Runtime):
         if self._is_opened_early or self.is_prepared or engine is None or engine.name != "sqlite":
             return
         self._is_opened_early = True
-        with self._startup.lock, suppress(LandedError):  # later() reports a failure that matters
+        with (
+            self._startup.get().lock,
+            suppress(LandedError),
+        ):  # later() reports a failure that matters
             try:
                 self.open(auto_migrate=self.auto_migrate)
             finally:  # a server may fork after the factory, and SQLite's connections do not survive that

@@ -13,6 +13,7 @@ from weakref import WeakKeyDictionary
 from sqlalchemy import false, update
 
 from landed._internal.errors import StorageError
+from landed._internal.process import PerProcess
 from landed.db import migrations
 from landed.db.connection import AppConnection, is_postgres
 from landed.db.database import Database
@@ -51,7 +52,7 @@ class SharedRead(Generic[T]):
         self._priority = priority
         self._work = work
         self._prepare = prepare
-        self._lock = threading.Lock()
+        self._lock = PerProcess(threading.Lock)
         self._running: WeakKeyDictionary[Runtime, _RunningRead[T]] = WeakKeyDictionary()
 
     def run(self, runtime: Runtime, *, timeout_s: float) -> T:
@@ -62,7 +63,7 @@ class SharedRead(Generic[T]):
         """
         if runtime.is_in_test:  # a test's connection belongs to its thread
             return self._read_from(runtime.database)
-        with self._lock:
+        with self._lock.get():
             running = self._running.get(runtime)
             if running is None or running.result.done() or running.pid != os.getpid():
                 running = _RunningRead(Future(), os.getpid())

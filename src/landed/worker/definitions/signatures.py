@@ -19,7 +19,6 @@ from dataclasses import dataclass
 from datetime import UTC, date, datetime, timedelta
 from decimal import Context, Decimal
 from enum import Enum
-from functools import cached_property
 from string import Formatter
 from typing import Any, Final, NamedTuple, TypedDict
 from uuid import UUID
@@ -38,6 +37,7 @@ from landed._internal.durations import POSITIVE, parse_duration
 from landed._internal.errors import ConfigurationError
 from landed._internal.fingerprint import Json, canonical_json
 from landed._internal.json_values import accepts_field_names, is_model, to_plain
+from landed._internal.process import cached_property
 from landed.worker.definitions.batches import Batch
 
 # --- Converting one argument to JSON and back
