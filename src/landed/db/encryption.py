@@ -81,7 +81,7 @@ def reencrypt_stored(
         last_id: Sequence[Any] | None = ()
         while last_id is not None:
             work = partial(_reencrypt_batch, table=table, columns=columns, last_id=last_id)
-            written, last_id = database.transact_sync(work)
+            written, last_id = database.transact_page(work)
             on_progress(written)
 
 

@@ -263,7 +263,7 @@ def forget(
         results.append(database.transact_page(partial(erase, page)))
         on_progress(len(results) * _PAGE, len(ids) - len(results) * _PAGE)
     # The order key of a finished task stays in a change until a worker has consumed it.
-    while with_names and database.transact_sync(blocking.consume_changes) >= blocking.PAGE:
+    while with_names and database.transact_page(blocking.consume_changes) >= blocking.PAGE:
         pass
     return database.transact_sync(
         lambda db: perform(db, action, _ERASE, subject, partial(finish, db))
