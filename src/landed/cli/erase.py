@@ -33,7 +33,11 @@ _RESPONSES_AT_ONCE: Final = 500
 _NOT_REACHED: Final = "Not covered: other payloads that mention it, your own tables, backups, and data sent to other systems"
 STILL_IN_FILE: Final = (
     "The old data is still in SQLite's -wal file, because another process is reading. Run this "
-    "command again."
+    "command again. Stop a replicator such as Litestream first."
+)
+_STILL_IN_LOG: Final = (
+    "The aggregate can no longer be read, but its data has not left the log's storage. Run this "
+    "command again. On SQLite, stop a replicator such as Litestream first."
 )
 _NOUNS: Final = {
     "receipts": "event",
@@ -129,7 +133,11 @@ def _erase(
             raise ConfigurationError(
                 "--aggregate needs an application that has a Store. Pass --app MODULE:APP."
             )
-        counts["aggregates"] = store.erase(what, tenant, lines, remarks, is_confirmed=is_confirmed)
+        counts["aggregates"], has_remains = store.erase(
+            what, tenant, lines, is_confirmed=is_confirmed
+        )
+        if has_remains:
+            remarks.append(_STILL_IN_LOG)
     if db is None and caller is None:
         remarks.append(
             "Only the log was searched, because there is no database with Landed's tables"
@@ -172,7 +180,8 @@ def _erase(
         remarks.append("An aggregate's events keep their caller until that aggregate is erased")
     is_caller_found = caller is None or counts["responses"] > 0
     if is_confirmed:
-        is_complete = is_caller_found and not counts.get("needed") and STILL_IN_FILE not in remarks
+        is_overwritten = STILL_IN_FILE not in remarks and _STILL_IN_LOG not in remarks
+        is_complete = is_caller_found and not counts.get("needed") and is_overwritten
         return CommandResult(
             counts, [f"Erased the data in {summary}", *lines, *remarks], is_success=is_complete
         )
