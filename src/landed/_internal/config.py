@@ -17,6 +17,7 @@ from typing import Any, Final
 from urllib.parse import unquote
 
 from landed._internal.errors import ConfigurationError
+from landed._internal.side_files import open_side_file
 
 # --- Settings that are read from environment variables or from a framework's configuration.
 
@@ -155,11 +156,12 @@ def dev_token() -> str:
     try:
         path = Path.home() / ".cache" / "landed" / "dev-token"
         path.parent.mkdir(parents=True, exist_ok=True)
-        path.touch(0o600)
-        token = path.read_text("ascii").strip()
-        if not token:
-            token = secrets.token_hex(16)
-            path.write_text(token, "ascii")
+        descriptor = open_side_file(str(path), os.O_RDWR | os.O_CREAT)
+        with os.fdopen(descriptor, "r+", encoding="ascii") as file:
+            token = file.read().strip()
+            if not token:
+                token = secrets.token_hex(16)
+                file.write(token)
     except (OSError, RuntimeError) as e:
         raise ConfigurationError(
             f"The development token cannot be stored: {e}. Set LANDED_DEV_TOKEN to a random value."

@@ -18,7 +18,12 @@ from uuid import UUID, uuid4
 import typer
 
 from landed._internal.config import redacted
-from landed._internal.errors import ConfigurationError, IncompatibleStorageError, StorageError
+from landed._internal.errors import (
+    ConfigurationError,
+    IncompatibleStorageError,
+    StorageError,
+    UnsafeFileError,
+)
 from landed.cli.app import EXIT_INTERRUPTED, TARGET, adapt_hints, echo
 
 if TYPE_CHECKING:
@@ -242,6 +247,8 @@ def _open_app(
     has_only_aggregates = bool(app._resources.store) and not app._resources.has_runtime
     try:
         return app, stack.enter_context(open_database(None, app))
+    except UnsafeFileError:
+        raise
     except ConfigurationError as e:
         is_new = isinstance(e, _NoTablesError) and bool(app._resources.store) and not needs_tables
         if not (has_only_aggregates or is_new or isinstance(e, _NotStartedError)):

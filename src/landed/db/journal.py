@@ -9,6 +9,8 @@ from typing import Final
 
 from sqlalchemy import Connection
 
+from landed._internal.sqlite_files import check_mount
+
 _ENABLE_WAL: Final = (
     "To enable WAL, run: sqlite3 {file} 'PRAGMA journal_mode = WAL'. A copy of that file alone then lacks "
     "recent commits, so back it up with VACUUM INTO, and mount its directory in a container."
@@ -29,6 +31,12 @@ def read_journal(conn: Connection) -> tuple[str, str] | None:
     if not path:  # in memory
         return None
     return path, conn.exec_driver_sql("PRAGMA journal_mode").scalar_one()
+
+
+def check_journal(conn: Connection) -> None:
+    """Raise ``UnsafeFileError`` if other containers would not see SQLite's write-ahead log."""
+    if (journal := read_journal(conn)) is not None:
+        check_mount(*journal)
 
 
 def advise_on_journal(conn: Connection) -> list[str]:

@@ -21,6 +21,8 @@ from sqlalchemy import ColumnElement, Connection, Text, exists, func, literal_co
 from sqlalchemy.exc import DBAPIError
 from sqlalchemy.types import TypeEngine
 
+from landed._internal.errors import UnsafeFileError
+from landed._internal.side_files import open_side_file
 from landed.db.connection import AppConnection, AppContext, is_postgres
 from landed.db.statements import NUMBER, TEXT
 from landed.db.tables import lineage
@@ -197,7 +199,8 @@ def cache_state(context: AppContext, state: LineageState) -> None:
     stored = LineageState(installation=state.installation, at=state.at, marks=state.marks)
     temporary_file = Path(f"{state.sidecar}.{secrets.token_hex(4)}")
     try:
-        temporary_file.write_bytes(msgspec.json.encode(stored))
+        with temporary_file.open("xb") as file:  # this mode follows no link
+            file.write(msgspec.json.encode(stored))
         temporary_file.replace(state.sidecar)
     except OSError:  # an older value only makes detection less sensitive
         with suppress(OSError):
@@ -223,10 +226,12 @@ def sidecar_of(conn: Connection) -> str | None:
 def read_sidecar(path: str) -> LineageState | None:
     """Return the state in a sidecar file, or ``None`` if there is no such file."""
     try:
-        return msgspec.json.decode(Path(path).read_bytes(), type=LineageState)
+        with open(path, "rb", opener=open_side_file) as file:
+            return msgspec.json.decode(file.read(), type=LineageState)
     except FileNotFoundError:
         return None
-    except (OSError, msgspec.DecodeError):  # another user's file, or a power failure
+    except (OSError, UnsafeFileError, msgspec.DecodeError):
+        # Another user's file, a link, or a power failure. The next state replaces it.
         return _NOTHING_SEEN
 
 

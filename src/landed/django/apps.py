@@ -17,6 +17,7 @@ from django.urls import NoReverseMatch, Resolver404, resolve, reverse
 from django.utils.module_loading import autodiscover_modules
 
 from landed._internal.errors import ConfigurationError
+from landed._internal.sqlite_files import check_mount
 from landed.django import tables
 from landed.frameworks.django.connection import check_database, is_in_memory
 from landed.frameworks.django.runtime import applications
@@ -138,6 +139,8 @@ def _check(landed: Any) -> Iterator[Any]:
     alias = landed._resources.settings.using or DEFAULT_DB_ALIAS
     try:
         wrapper = check_database(alias)
+        if wrapper.vendor == "sqlite":
+            check_mount(wrapper.settings_dict["NAME"])
     except ConfigurationError as e:
         yield checks.Error(str(e), id="landed.E001")
         return

@@ -21,6 +21,7 @@ from typing import Final
 
 from landed._internal.errors import ConfigurationError, StorageError
 from landed._internal.process import OwnedByProcess, block_thread, is_loading_in_uwsgi, on_fork
+from landed._internal.side_files import NO_FOLLOW
 from landed._internal.sqlite_files import OpenFiles
 
 BUSY_TIMEOUT_MS: Final = 2_000
@@ -56,7 +57,7 @@ def connect(path: Path) -> sqlite3.Connection:
 
 def flush(path: Path) -> None:
     """Make the contents of a file or directory durable."""
-    descriptor = os.open(path, os.O_RDONLY)
+    descriptor = os.open(path, os.O_RDONLY | NO_FOLLOW)
     try:
         os.fsync(descriptor)
     finally:

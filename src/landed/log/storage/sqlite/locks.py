@@ -16,6 +16,7 @@ from typing import Final
 
 from landed._internal.errors import ConfigurationError, StorageError, StorageInUseError
 from landed._internal.process import OwnedByProcess, on_fork, require_posix
+from landed._internal.side_files import open_side_file
 
 _POLL_S: Final = 0.001
 """``flock`` has no timeout, so a bounded wait must poll."""
@@ -53,7 +54,8 @@ class FileLock(OwnedByProcess):
         self.own()
         descriptor = _lock(self._log, "lock", is_shared=self._is_shared)
         if descriptor is None:
-            pid = Path(f"{self._log}.lock").read_text("ascii", "replace").strip()
+            with open(f"{self._log}.lock", "rb", opener=open_side_file) as file:
+                pid = file.read().decode("ascii", "replace").strip()
             owner = f"pid {pid}" if pid else "another process"
             raise StorageInUseError(f"{self._log} is in use by {owner}: {self._advice}")
         os.ftruncate(descriptor, 0)
@@ -141,11 +143,11 @@ def _open(path: str, log: Path) -> int:
     Otherwise, a command that root has run would lock the application out.
     """
     with suppress(FileNotFoundError):
-        return os.open(path, os.O_RDWR)
+        return open_side_file(path, os.O_RDWR)
     try:
-        descriptor = os.open(path, os.O_RDWR | os.O_CREAT | os.O_EXCL, 0o600)
+        descriptor = open_side_file(path, os.O_RDWR | os.O_CREAT | os.O_EXCL)
     except FileExistsError:
-        return os.open(path, os.O_RDWR)
+        return open_side_file(path, os.O_RDWR)
     with suppress(OSError):  # there is no log yet, or this user cannot give files away
         status = log.stat()
         os.fchmod(descriptor, stat.S_IMODE(status.st_mode) | 0o600)  # a backup may be read-only
