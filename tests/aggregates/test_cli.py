@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import asyncio
+import sqlite3
 import sys
+from contextlib import closing
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -14,7 +16,7 @@ from landed import Key, Landed, Rejected, Tenants
 from landed.aggregates import Store
 from tests.aggregates.shop import Card, Shop, add, evolve_card
 from tests.aggregates.test_handlers import recording, redeem
-from tests.support.databases import on_postgres
+from tests.support.databases import on_postgres, on_sqlite
 from tests.support.internals import receipts, run
 
 SECRET = "a private product"
@@ -117,3 +119,31 @@ def test_a_command_that_does_not_fit_an_application_without_a_database_shows_the
 ):
     code, output = cli(Shop("memory:").landed, command)
     assert (code != 0, advice in output) == (True, True), output
+
+
+@pytest.mark.slow
+@on_sqlite
+async def test_an_erasure_under_a_replicator_reports_the_old_bytes_and_does_the_rest(
+    app_db, cli, caplog
+):
+    async def erase() -> tuple[int, str]:
+        async with recording(app_db) as cards:
+            return await asyncio.to_thread(cli, cards.landed, "erase card/7 --aggregate --yes")
+
+    async with recording(app_db) as cards:
+        await cards.do(redeem, "7", 1)
+        await cards.work_until(1)
+    with closing(sqlite3.connect(f"{app_db.engine.url.database}-log")) as replicator:
+        replicator.executescript("BEGIN; SELECT * FROM log")
+        code, output = await erase()
+        assert (code, "Erased the data" in output, "Litestream" in output) == (1, True, True)
+        assert "redeemed" not in repr([row.body for row in cards.rows(receipts)])
+        async with recording(app_db) as cards:
+            await cards.store.erase(cards.cards["8"])
+            await cards.do(redeem, "9", 2)
+            assert await cards.work_until(2) == ["record 7 1", "record 9 2"]
+            caplog.clear()
+            assert await asyncio.to_thread(cards.store.erase_sync, cards.cards["8"]) is False
+            assert "Litestream" in caplog.text
+    async with recording(app_db) as cards:
+        assert await cards.store.erase(cards.cards["7"]) is True
