@@ -42,6 +42,7 @@ def find_locks() -> set:
     members = [member for kind in kinds for member in vars(kind).values()]
     owners += [member for member in members if isinstance(member, functools.cached_property)]
     values = [value for owner in owners for value in list(getattr(owner, "__dict__", {}).values())]
+    values += gc.get_referents(*owners)  # those in slots
     values += [owner.get() for owner in owners if type(owner) is PerProcess]
     return {value for value in values if type(value) in LOCKS}
 

@@ -6,6 +6,7 @@ import os
 from pathlib import Path
 
 import pytest
+from sqlalchemy import text
 
 from landed import ConfigurationError, Key
 from landed._internal.config import dev_token
@@ -63,7 +64,7 @@ async def test_an_open_log_rejects_a_lock_file_that_was_linked_later(plant, tmp_
 
 
 @on_sqlite
-async def test_a_linked_sidecar_is_not_taken_for_evidence_of_a_restore(plant, app_db):
+async def test_a_linked_sidecar_is_not_read(plant, app_db):
     sidecar = Path(f"{app_db.engine.url.database}-landed")
     async with SampleApp(app_db) as app:
         await app.work()
@@ -71,7 +72,8 @@ async def test_a_linked_sidecar_is_not_taken_for_evidence_of_a_restore(plant, ap
     plant(sidecar, json.dumps(state | {"marks": 1000}))
     async with SampleApp(app_db) as app:
         await app.work()
-    assert app_db.incidents() == []
+    marks = text("SELECT marks FROM landed_lineage")
+    assert app_db.transact(lambda conn: conn.scalar(marks)) < 1000
 
 
 def test_the_development_token_is_not_read_through_a_link(plant, tmp_path, monkeypatch):
