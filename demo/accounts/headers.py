@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import MutableMapping, Sequence
 from typing import Any, Final, NamedTuple
 from uuid import UUID, uuid4
@@ -11,10 +10,9 @@ from starlette.datastructures import Headers, MutableHeaders
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from demo.accounts.problems import problem_error
-from landed.log import ServiceIdentity
+from landed.log import ServiceIdentity, parse_key_header
 
 KEY_HEADER: Final = "idempotency-key"
-_KEY: Final = re.compile(r'("?)(?P<text>[A-Za-z0-9_.:~+/=-]{1,255})\1')
 _STATE: Final = "landed_request"
 _CHANGING: Final = frozenset({"POST", "PUT", "PATCH", "DELETE"})
 
@@ -45,20 +43,11 @@ def read_key(
     """
     if not lines and not is_required:
         lines = [str(uuid4())]
-    text = _parse_key(lines)
-    if text is None:
-        raise problem_error(
-            "BAD_IDEMPOTENCY_KEY",
-            "send one Idempotency-Key header with a random value, such as a UUID, of at most 255 "
-            "letters, digits and -_.:~+/=",
-        )
+    try:
+        text = parse_key_header(lines)
+    except ValueError as e:
+        raise problem_error("BAD_IDEMPOTENCY_KEY", str(e)) from None
     return RequestKey(lines[0], identity.event_id_of(text, scope=scope))
-
-
-def _parse_key(lines: Sequence[str]) -> str | None:
-    """Return the key without its quotes, or ``None`` unless there is exactly one valid header."""
-    match = _KEY.fullmatch(lines[0]) if len(lines) == 1 else None
-    return match["text"] if match and match["text"] != str(UUID(int=0)) else None
 
 
 class ReplicaHeaders(NamedTuple):
@@ -125,4 +114,8 @@ def add_headers(
 def _readable_key(scope: MutableMapping[str, Any]) -> str | None:
     """Return the valid key of a change that was rejected before its key was read, or ``None``."""
     lines = Headers(scope=scope).getlist(KEY_HEADER)
-    return lines[0] if scope["method"] in _CHANGING and _parse_key(lines) else None
+    try:
+        parse_key_header(lines)
+    except ValueError:
+        return None
+    return lines[0] if scope["method"] in _CHANGING else None

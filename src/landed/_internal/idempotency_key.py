@@ -31,13 +31,13 @@ class BadKeyError(ValueError):
 
 
 def parse_key_header(lines: Sequence[str]) -> str:
-    """Return the request's idempotency key.
+    """Return a request's idempotency key, without its quotes and parameters, as Landed's routes read it.
 
     Args:
         lines: The values of all ``Idempotency-Key`` headers in the request.
 
     Raises:
-        BadKeyError: The header is missing, repeated or invalid.
+        ValueError: The header is missing, repeated or invalid. The message is meant for the client.
     """
     if not lines:
         raise BadKeyError(

@@ -12,6 +12,7 @@ from landed._internal.exports import import_on_use
 
 if TYPE_CHECKING:
     from landed._internal.errors import NotSentError, OutcomeUnknownError, StorageInUseError
+    from landed._internal.idempotency_key import parse_key_header
     from landed.log.client.base import Log
     from landed.log.commands.loop import SafeLoop
     from landed.log.commands.models import (
@@ -152,12 +153,14 @@ __all__ = [
     "assert_restart_stable",
     "connect",
     "fingerprint",
+    "parse_key_header",
 ]
 
 __getattr__ = import_on_use(
     __name__,
     {
         "landed._internal.errors": ["NotSentError", "OutcomeUnknownError", "StorageInUseError"],
+        "landed._internal.idempotency_key": ["parse_key_header"],
         "landed.log.client.base": ["Log"],
         "landed.log.commands.loop": ["SafeLoop"],
         "landed.log.commands.models": [

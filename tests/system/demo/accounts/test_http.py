@@ -49,6 +49,18 @@ async def test_a_deposit_with_an_invalid_or_repeated_key_is_rejected(keys):
         assert await fleet.events(X) == []
 
 
+@pytest.mark.parametrize(
+    ("key", "retry_key"),
+    [('"two words"', '"two words"'), ('"k";v=1', "k"), (r'"a\"b"', r'"a\"b";v')],
+)
+async def test_a_key_may_be_any_structured_string(key, retry_key):
+    async with replicas() as fleet:
+        first = await fleet.deposit(X, 5, key=key)
+        retry = await fleet.deposit(X, 5, key=retry_key)
+        assert (first.status_code, retry.content) == (200, first.content)
+        assert len(await fleet.events(X)) == 1
+
+
 async def test_a_withdrawal_rejected_for_insufficient_funds_reports_the_balance_and_can_succeed_on_retry():
     async with replicas() as fleet:
         await fleet.deposit(X, 100)
