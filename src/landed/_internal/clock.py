@@ -5,6 +5,7 @@ Clocks are injected so that the simulator can replace them.
 
 from __future__ import annotations
 
+import sys
 import threading
 import time
 from typing import Final, NewType, Protocol
@@ -42,20 +43,31 @@ class SystemClock:
         return MonotonicMs(time.monotonic_ns() / 1_000_000)
 
 
+def _read_uptime_ms() -> MonotonicMs:
+    """Return a monotonic time that includes the machine's sleep, as ``time.monotonic`` does only on Windows."""
+    if sys.platform == "linux":
+        uptime_ns = time.clock_gettime_ns(time.CLOCK_BOOTTIME)
+    elif sys.platform == "darwin":
+        uptime_ns = time.clock_gettime_ns(time.CLOCK_MONOTONIC)
+    else:
+        uptime_ns = time.monotonic_ns()
+    return MonotonicMs(uptime_ns / 1_000_000)
+
+
 class ServerTime:
     """A clock for the event log's timestamps, which never goes back.
 
     It reads the wall time once at startup and adds the monotonic time elapsed since then, so later
-    changes to the system clock have no effect.
+    changes to the system clock have no effect. The time that the machine slept counts as elapsed.
     """
 
-    __slots__ = ("_clock", "_last", "_start_monotonic", "_start_wall")
+    __slots__ = ("_last", "_monotonic_ms", "_start_monotonic", "_start_wall")
 
     def __init__(self, clock: Clock, *, not_below: WallMs) -> None:
-        self._clock = clock
+        self._monotonic_ms = _read_uptime_ms if type(clock) is SystemClock else clock.monotonic_ms
         # If the clock was set back, continue from the last timestamp instead of waiting for it.
         self._start_wall = max(clock.wall_ms(), not_below)
-        self._start_monotonic = clock.monotonic_ms()
+        self._start_monotonic = self._monotonic_ms()
         self._last = not_below
 
     def advance_to(self, stamp: WallMs) -> None:
@@ -67,7 +79,7 @@ class ServerTime:
 
         The result never decreases between calls.
         """
-        now = int(self._start_wall + (self._clock.monotonic_ms() - self._start_monotonic))
+        now = int(self._start_wall + (self._monotonic_ms() - self._start_monotonic))
         if now > self._last:
             self._last = WallMs(now)
         return self._last
