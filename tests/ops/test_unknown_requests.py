@@ -247,7 +247,9 @@ async def test_requests_are_grouped_by_how_far_the_route_got(open_shop, capsys):
             assert expected in output
         as_of = output.partition("--as-of ")[2].split()[0]
         why = "--reason", "paid", "--no-approver", "--as-of", as_of
-        await shop.cli(capsys, "incidents", "resolve", name, "respond", "--status", "201", *why)
+        id = output.partition("incidents resolve ")[2].split()[0]
+        assert len(id.removeprefix("request/")) == 64
+        await shop.cli(capsys, "incidents", "resolve", id, "respond", "--status", "201", *why)
         assert f"{name} is completed" in (await shop.cli(capsys, "explain", name))[1]
 
 

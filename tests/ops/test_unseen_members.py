@@ -115,7 +115,7 @@ async def test_a_printed_command_leaves_out_later_work_of_its_subject(
         await asyncio.to_thread(run, ["incidents", *view.split(), "--app", "listed_bank:landed"])
         resolution = "mark-succeeded" if later == "another step" else "mark-failed --retry"
         (command,) = re.findall(
-            f"incidents resolve order/7 {resolution} .*:landed", capsys.readouterr().out
+            rf"incidents resolve \S+ {resolution} .*:landed", capsys.readouterr().out
         )
         arguments = shlex.split(command.replace("…", "checked"))
         assert await asyncio.to_thread(run, arguments) == 0
@@ -123,7 +123,9 @@ async def test_a_printed_command_leaves_out_later_work_of_its_subject(
             bank.enqueue(ship, 7)
         await bank.work()
         assert await asyncio.to_thread(run, arguments) != 0
-        assert "has changed since you saw it" in capsys.readouterr().err
+        has_same_id = (view, later) == ("list", "another attempt")
+        refusal = "has changed since you saw it" if has_same_id else "has no open incident"
+        assert refusal in capsys.readouterr().err
         await bank.work()
         unknown = sum(card["count"] for card in await bank.incidents())
         assert (len(bank.requested), unknown) == (2 + len(others), 1 + len(others))

@@ -19,7 +19,7 @@ def explain_requests(db: AppConnection, text: str) -> list[dict[str, Any]]:
 
 
 def _explain(row: Row[Any], now_us: int) -> dict[str, Any]:
-    name = unknown_requests.name_of(row.key_digest.hex())
+    id = row.key_digest.hex()
     state, explanation = _describe_state(row, now_us)
     details = {"route": row.route, "caller": row.caller, "tenant": row.tenant}
     origin = ", ".join(f"{label} {value}" for label, value in details.items() if value)
@@ -34,11 +34,11 @@ def _explain(row: Row[Any], now_us: int) -> dict[str, Any]:
             waits_for = "an operator checks whether the request took effect"
             for action in ("respond", "release-key"):
                 option = {"action": action, "prompt": True, "needs_approver": True, "as_of": now_us}
-                commands.append(resolve_command(name, option))
+                commands.append(resolve_command(f"{unknown_requests.REQUEST}/{id}", option))
     return {
         "kind": unknown_requests.REQUEST,
-        "id": row.key_digest.hex(),
-        "subject": name,
+        "id": id,
+        "subject": unknown_requests.name_of(id),
         "tenant": row.tenant,
         "state": state,
         "explanation": explanation,

@@ -74,6 +74,8 @@ def find_subjects(
     the tenant ``acme``. A tenant's job is found only in that form.
     """
     ids = set(_search(conn, text.strip(), None, limit, is_certain=is_certain))
+    if (id := _parse_uuid(text.strip())) is not None and id in ids:
+        return [id]  # a customer may have chosen this id as the subject of other work
     tenant, colon, subject = text.strip().partition(":")
     if colon and tenant:
         ids.update(_search(conn, subject, tenant, limit, is_certain=is_certain))
