@@ -204,15 +204,42 @@ _URL_SECRETS: Final = re.compile(
 
 The two hosts are those of the links to documentation in the errors of Pydantic and SQLAlchemy.
 """
+_DATABASE_ERRORS: Final = frozenset({"DatabaseError", "PostgresError"})
+"""The base classes of PEP 249 and Django, and that of asyncpg."""
+_DATABASE_DETAILS: Final = re.compile(
+    r"(?:\n[ |]*|\\n)(?:(?:DETAIL|HINT|QUERY|CONTEXT):  |LINE \d+: )|(?:\s|\\n)\[SQL: "
+)
+"""The start of what PostgreSQL's drivers and SQLAlchemy add, also in a ``repr`` or a group's traceback."""
+_CAUSES_MAX: Final = 10
 
 
 def prepare_error(error: BaseException | str) -> str:
-    """Return an error's text as it may be stored or logged. An exception gives ``Type: message``.
+    """Return an error's text as it may be stored, shown or logged. An exception gives ``Type: message``.
 
-    Everything but the scheme and host of each URL becomes ``***``, and characters that a database cannot
-    store become question marks. Shorten the text afterwards, since half a URL may not be recognized.
+    A database error keeps only its first line, also where another error quotes it, since the others have rows
+    and parameters. URLs are masked. Shorten the text afterwards, since half a URL may not be recognized.
     """
     text = error if isinstance(error, str) else f"{type(error).__name__}: {error}"
+    cause: object = error
+    for _ in range(_CAUSES_MAX):
+        if not isinstance(cause, BaseException):
+            break
+        if any(base.__name__ in _DATABASE_ERRORS for base in type(cause).__mro__):
+            # The driver's message, because SQLAlchemy's can begin with a line about autoflush.
+            message = str(getattr(cause, "orig", cause))
+            text = text.replace(message, message.lstrip().partition("\n")[0])
+        cause = cause.__cause__ or cause.__context__
+    return mask_urls(cut_database_details(text))
+
+
+def cut_database_details(text: str) -> str:
+    """Return a text up to where it quotes the further lines of a database error."""
+    details = _DATABASE_DETAILS.search(text)
+    return text if details is None else text[: details.start()].rstrip()
+
+
+def mask_urls(text: str) -> str:
+    """Replace all but the scheme and host of each URL with ``***``, and unstorable characters with ``?``."""
     text = _URL_SECRETS.sub(_mask_url, text)
     return text.encode(errors="replace").decode().replace("\0", "?")
 
@@ -234,10 +261,10 @@ def log_exception(
     parts = [] if error is None else traceback.format_exception(error)
     # Source locations are not checked.
     texts = (part for part in parts if not part.lstrip(" |").startswith('File "'))
-    if all(prepare_error(text) == text for text in texts):
+    if all(mask_urls(text) == text for text in texts):
         logger.log(level, message, *args, exc_info=error)
     else:
-        logger.log(level, f"{message}\n%s", *args, prepare_error("".join(parts)))  # noqa: G004
+        logger.log(level, f"{message}\n%s", *args, mask_urls("".join(parts)))  # noqa: G004
 
 
 def printable(text: str) -> str:

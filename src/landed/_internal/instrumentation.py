@@ -5,11 +5,13 @@ Logs, metrics, the simulator's history and tests all consume the same events.
 
 from __future__ import annotations
 
+import traceback
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from functools import cache
 from typing import Any, Final, Protocol
 
+from landed._internal.config import prepare_error
 from landed._internal.errors import import_optional
 
 # --- The callback for instrumentation events.
@@ -128,7 +130,12 @@ def _record_span(
     with (
         suppress_spans(is_suppressed=False),
         tracer.start_as_current_span(
-            name, parent, attributes=_to_span_attributes(attributes), links=links
+            name,
+            parent,
+            attributes=_to_span_attributes(attributes),
+            links=links,
+            record_exception=False,
+            set_status_on_exception=False,
         ) as current,
     ):
 
@@ -137,7 +144,17 @@ def _record_span(
             if error is not None:
                 current.set_status(trace.StatusCode.ERROR, error)
 
-        yield update
+        try:
+            yield update
+        except Exception as e:
+            # OpenTelemetry would record the whole text of each cause, with a statement's parameters.
+            texts = {
+                "exception.message": prepare_error(str(e)),
+                "exception.stacktrace": prepare_error("".join(traceback.format_exception(e))),
+            }
+            current.record_exception(e, texts)
+            update(error=prepare_error(e))
+            raise
 
 
 def _to_span_attributes(attributes: dict[str, object]) -> dict[str, str | int | list[str]]:

@@ -23,6 +23,7 @@ from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
 from sqlalchemy.util import await_only
 
+from landed._internal.config import prepare_error
 from landed._internal.errors import ConfigurationError, LandedError, StorageError
 from landed._internal.instrumentation import suppress_spans
 from landed._internal.task_errors import RetryTransactionError
@@ -749,7 +750,7 @@ class Projector:
         except (SQLAlchemyError, ConfigurationError) as other_error:
             error = other_error
         if is_outage(error) or (isinstance(error, TimeoutError) and not invocation.has_started):
-            raise StorageError(f"the database failed: {error}") from error
+            raise StorageError(f"the database failed: {prepare_error(error)}") from error
         failure = describe_failure(error, self.name)
         where = f" ({failure.where})" if failure.where else ""
         raise _FunctionError(failure.error + where) from error

@@ -23,7 +23,7 @@ from uuid import UUID
 from msgspec.structs import replace
 from sqlalchemy import select
 
-from landed._internal.config import log_exception, prepare_error
+from landed._internal.config import log_exception, mask_urls, prepare_error
 from landed._internal.errors import StorageError
 from landed._internal.instrumentation import EventCallback
 from landed._internal.task_errors import (
@@ -152,7 +152,7 @@ def format_traceback(error: BaseException) -> str:
     while first_frame is not None and not is_application_frame(first_frame.tb_frame):
         first_frame = first_frame.tb_next
     parts = traceback.format_exception(type(error), error, first_frame or error.__traceback__)
-    parts = [prepare_error(_SOURCE.sub(r"\1\2", part)) for part in parts]
+    parts = [mask_urls(_SOURCE.sub(r"\1\2", part)) for part in parts]
     text = "".join(
         part if len(part) <= _PART_CHARS else f"{part[:_PART_CHARS]}…\n" for part in parts
     )
