@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
-from datetime import timedelta
-from typing import Final
+from collections.abc import Callable
+from datetime import datetime, timedelta
+from typing import Final, NamedTuple
 
 from landed._internal.errors import ConfigurationError
+from landed._internal.times import to_unix_us
 
 POSITIVE: Final = timedelta.resolution
 """The ``minimum`` of a duration that must be more than 0."""
@@ -35,9 +37,39 @@ def parse_duration(
     return duration
 
 
-def parse_delay(owner: str, keyword: str, value: object) -> timedelta:
-    """Return the time until something is due. It may be negative, as ``due - now`` can be."""
-    return parse_duration(owner, keyword, value, minimum=timedelta.min, maximum=_DELAY_MAX)
+class Delay(NamedTuple):
+    """The wait until something is due, in microseconds."""
+
+    us: int = 0
+    due_us: int | None = None
+    """The Unix time, if the caller gave one. It is stored as it is, however long the statement waits."""
+
+
+def parse_delay(owner: str, keyword: str, value: object) -> datetime | timedelta:
+    """Return when something is due, as a time or a duration. That may be negative, as ``due - now`` can be."""
+    if not isinstance(value, datetime):
+        return parse_duration(owner, keyword, value, minimum=timedelta.min, maximum=_DELAY_MAX)
+    if value.utcoffset() is None:
+        raise ConfigurationError(
+            f"{owner}: {keyword}={value!r} has no time zone. Pass a datetime with one, such as "
+            'tzinfo=UTC or tzinfo=ZoneInfo("Europe/Berlin"), or pass a timedelta.'
+        )
+    return value
+
+
+def resolve_delay(
+    owner: str, after: datetime | timedelta | None, now_us: Callable[[], int]
+) -> Delay:
+    """Return the wait for a result of ``parse_delay``. Only a time reads the clock, and a past one means now."""
+    if not isinstance(after, datetime):
+        return Delay((after or timedelta(0)) // timedelta.resolution)
+    due_us = to_unix_us(after)
+    wait_us = due_us - now_us()
+    if wait_us > _DELAY_MAX // timedelta.resolution:
+        raise ConfigurationError(
+            f"{owner}: after={after!r} is invalid. Pass a time within 50 years."
+        )
+    return Delay(wait_us, due_us) if wait_us > 0 else Delay()
 
 
 def parse_wait_s(owner: str, keyword: str, value: object) -> float:

@@ -236,7 +236,7 @@ class Effect(TaskDefinition[Result], Generic[P]):
     def options(
         self,
         *,
-        after: timedelta | float | None = None,
+        after: datetime | timedelta | float | None = None,
         deadline: datetime | timedelta | float | None = None,
         replaces: object = None,
         wait: timedelta | float | None = None,
@@ -247,7 +247,8 @@ class Effect(TaskDefinition[Result], Generic[P]):
         Each duration is a ``timedelta`` or seconds. ``after`` and ``deadline`` may be up to 50 years.
 
         Args:
-            after: For ``later``, the time to wait before the first attempt.
+            after: For ``later``, the time to wait before the first attempt. Or the time of that attempt,
+                as a ``datetime`` with a time zone. A past time means now.
             deadline: For ``later``, a duration from that call, or a time with a time zone.
                 No attempt begins after it, and an
                 effect that is known not to have been executed is cancelled. Under ``on_unknown="retry"``,
@@ -256,7 +257,7 @@ class Effect(TaskDefinition[Result], Generic[P]):
             wait: For ``now``, how long to wait for the result. Defaults to 10 seconds.
 
         Raises:
-            ConfigurationError: A duration is invalid.
+            ConfigurationError: A duration is invalid, or ``after`` has no time zone.
             TypeError: ``deadline`` has no time zone, or ``after`` would delay other effects, because of ``order_by``.
         """
         if after is not None:
@@ -321,6 +322,7 @@ class Effect(TaskDefinition[Result], Generic[P]):
         returns_result: bool = False,
     ) -> Enqueued:
         after = self._call_options.after
+        delay = self._resolve_delay(tx, after)
         deadline = self._call_options.deadline
         payload = canonical_json(document)
         if order is not None:
@@ -334,7 +336,8 @@ class Effect(TaskDefinition[Result], Generic[P]):
             contract_digest=self._digest,
             cause=tx.cause,
             order=order,
-            after_us=None if after is None else after // _MICROSECOND,
+            after_us=None if after is None else delay.us,
+            due_us=delay.due_us,
             not_after_us=None if deadline is None else _deadline_us(tx, deadline),
             tenant=tenant,
             has_stable_key=self._has_stable_key,
@@ -472,9 +475,9 @@ class Effect(TaskDefinition[Result], Generic[P]):
     def _cancel(self, tx: Tx, key: str, tenant: str | None) -> bool:
         return tx.run(partial(enqueuing.cancel, tx, self.api_name, self.name, key, tenant))
 
-    def _check_delay(self, after: timedelta) -> None:
+    def _check_delay(self, after: datetime | timedelta) -> None:
         is_strict = self._order_key is not None and not self._latest_wins
-        if is_strict and after > timedelta(0):
+        if is_strict and (isinstance(after, datetime) or after > timedelta(0)):
             raise TypeError(
                 f"{self.name} has order_by=, so a delay would also hold up every later effect with "
                 "the same value. Delay a job instead, and enqueue the effect in it:\n"
@@ -482,18 +485,20 @@ class Effect(TaskDefinition[Result], Generic[P]):
                 f"        {self.name}.later(db, ...)"
             )
 
-    def _reschedule(self, tx: Tx, key: str, tenant: str | None, after: timedelta) -> bool:
+    def _reschedule(
+        self, tx: Tx, key: str, tenant: str | None, after: datetime | timedelta
+    ) -> bool:
         self._check_delay(after)
-        after_us = after // _MICROSECOND
+        delay = self._resolve_delay(tx, after)
         return tx.run(
             lambda: state_changes.reschedule(
                 tx.db,
                 self.api_name,
                 self.name,
                 key,
-                after_us=after_us,
+                delay=delay,
                 tenant=tenant,
-                lost_due_us=tx.find_lost_due_us(after_us),
+                lost_due_us=tx.find_lost_due_us(delay.us),
             )
         )
 

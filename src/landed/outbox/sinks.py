@@ -25,7 +25,7 @@ import httpx
 
 from landed._internal.clock import Clock, SystemClock
 from landed._internal.config import prepare_error, redacted
-from landed._internal.durations import parse_duration, store_seconds
+from landed._internal.durations import parse_delay, parse_duration, store_seconds
 from landed._internal.errors import ConfigurationError
 from landed._internal.fingerprint import Json, canonical_json, parse_json
 from landed._internal.signing_keys import SigningKey, check_secret
@@ -110,7 +110,7 @@ class NotDelivered:
     Attributes:
         error: A description of the failure, shown to operators.
         retry_after: With ``"failed"``, the worker sends nothing to this destination for this long.
-            A ``timedelta`` or seconds, which the attribute holds as seconds.
+            A ``timedelta`` or seconds, which the attribute holds as seconds, or a ``datetime`` with a time zone.
         kind: What Landed does next.
 
             - ``"failed"``: It sends the message again later.
@@ -124,11 +124,14 @@ class NotDelivered:
     """
 
     error: str
-    retry_after: timedelta | float | None = None
+    retry_after: datetime | timedelta | float | None = None
     kind: FailureKind = "failed"
 
     def __post_init__(self) -> None:
-        store_seconds(self, "retry_after", minimum=timedelta.min, is_optional=True)
+        if isinstance(self.retry_after, datetime):
+            parse_delay("NotDelivered", "retry_after", self.retry_after)
+        else:
+            store_seconds(self, "retry_after", minimum=timedelta.min, is_optional=True)
 
 
 SendResult = Delivered | NotDelivered

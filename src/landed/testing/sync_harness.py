@@ -117,10 +117,10 @@ class SyncHarness:
         """
         self._runner.run(self._inner.receive(source, type, data, id=id))
 
-    def settle(self, *, after: timedelta | float = 0) -> None:
+    def settle(self, *, after: datetime | timedelta | float = 0) -> None:
         """Run all due handlers, jobs and effects, then advance the clock by ``after``.
 
         Work that becomes due in that time runs too. An exception in a handler or job is raised
-        here.
+        here. ``after`` is a ``timedelta``, seconds, or a ``datetime`` with a time zone to advance to.
         """
         self._runner.run(self._inner.settle(after=after))

@@ -27,7 +27,7 @@ from typing import (
 from sqlalchemy.ext.asyncio import AsyncSession, async_scoped_session
 from sqlalchemy.orm import Session, scoped_session
 
-from landed._internal.durations import parse_delay
+from landed._internal.durations import Delay, parse_delay, resolve_delay
 from landed._internal.errors import ConfigurationError
 from landed._internal.fingerprint import canonical_json
 from landed._internal.keys import if_readable
@@ -84,7 +84,6 @@ _STATES: Final[dict[str, Literal["pending", "done", "cancelled", "parked"]]] = {
     "parked": "parked",
 }
 _ID_PREFIX: Final = "job_"
-_MICROSECOND: Final = timedelta(microseconds=1)
 _SAME_TIME_US: Final = 60_000_000
 _TICK: Final = (Parameter("tick", Parameter.POSITIONAL_OR_KEYWORD, annotation=datetime),)
 """The stored argument of a cron job, in UTC, whether or not its function takes it."""
@@ -110,7 +109,7 @@ class Enqueued:
 class CallOptions:
     """The arguments of ``options``. A job has only ``after``."""
 
-    after: timedelta | None = None
+    after: datetime | timedelta | None = None
     deadline: datetime | timedelta | None = None
     replaces: str | None = None
     wait: float | None = None
@@ -189,19 +188,24 @@ class TaskDefinition(ABC, Generic[S]):
         key: object,
         /,
         *,
-        after: timedelta | float,
+        after: datetime | timedelta | float,
     ) -> Awaitable[bool]: ...
     @overload
     def reschedule(
-        self, db: Session | scoped_session[Any], key: object, /, *, after: timedelta | float
+        self,
+        db: Session | scoped_session[Any],
+        key: object,
+        /,
+        *,
+        after: datetime | timedelta | float,
     ) -> bool: ...
     @overload
-    def reschedule(self, key: object, /, *, after: timedelta | float) -> bool: ...
-    def reschedule(self, /, *args: Any, after: timedelta | float) -> Any:
-        """Reschedule a waiting job or effect to run ``after`` from now.
+    def reschedule(self, key: object, /, *, after: datetime | timedelta | float) -> bool: ...
+    def reschedule(self, /, *args: Any, after: datetime | timedelta | float) -> Any:
+        """Reschedule a waiting job or effect to run after a delay, or at a time.
 
         Pass the session, then the key. With an ``AsyncSession``, await the call. ``after`` is a
-        ``timedelta`` or seconds, up to 50 years.
+        ``timedelta``, seconds, or a ``datetime`` with a time zone, up to 50 years from now.
 
         Returns ``False``, and changes nothing, unless the state is ``pending`` or ``retry``. If the
         job is running, the call waits for its transaction to end. With ``atomic=False``, it returns
@@ -244,6 +248,9 @@ class TaskDefinition(ABC, Generic[S]):
     def _resolve_tenant(self, method: str, db: object = None) -> str | None:
         return resolve_tenant(self._runtime.tenants, f"{self.name}.{method}", db)
 
+    def _resolve_delay(self, tx: Tx, after: datetime | timedelta | None) -> Delay:
+        return resolve_delay(self.name, after, partial(tx.run, tx.db.now_us))
+
     def _stored_key(self, key: object) -> str:
         if isinstance(key, Enqueued):
             return key.key
@@ -261,7 +268,9 @@ class TaskDefinition(ABC, Generic[S]):
     def _cancel(self, tx: Tx, key: str, tenant: str | None) -> bool: ...
 
     @abstractmethod
-    def _reschedule(self, tx: Tx, key: str, tenant: str | None, after: timedelta) -> bool: ...
+    def _reschedule(
+        self, tx: Tx, key: str, tenant: str | None, after: datetime | timedelta
+    ) -> bool: ...
 
     @abstractmethod
     def _find(self, key: str, tenant: str | None, db: AppConnection) -> S | None: ...
@@ -381,13 +390,17 @@ class Job(TaskDefinition[JobStatus], Generic[P]):
         """Run the job's function immediately instead of enqueuing it, as in a unit test."""
         return self.function.function(*args, **kwargs)
 
-    def options(self, *, after: timedelta | float | None = None) -> Self:
+    def options(self, *, after: datetime | timedelta | float | None = None) -> Self:
         """Return the job with options for ``later`` and ``later_many``. The job itself is unchanged.
 
         Write ``remind.options(after=timedelta(days=1)).later(db, order)``.
 
         Args:
             after: The time to wait before the first attempt, as a ``timedelta`` or seconds, up to 50 years.
+                Or the time of that attempt, as a ``datetime`` with a time zone. A past time means now.
+
+        Raises:
+            ConfigurationError: ``after`` is invalid, or has no time zone.
         """
         delay = None if after is None else parse_delay(self.name, "after", after)
         return self._with_options(CallOptions(after=delay))
@@ -423,12 +436,12 @@ class Job(TaskDefinition[JobStatus], Generic[P]):
             TypeError: The function does not accept the arguments.
         """
         db, args = self._runtime.split_session(f"{self.name}.later", args)
-        after_us = (self._call_options.after or timedelta(0)) // _MICROSECOND
         key, arguments = self._encode(args, kwargs)
         tenant = self._resolve_tenant("later", db)
 
         def enqueue(tx: Tx) -> Enqueued:
-            job = _NewJob(tx, self.name, arguments, after_us, tenant)
+            delay = self._resolve_delay(tx, self._call_options.after)
+            job = _NewJob(tx, self.name, arguments, delay, tenant)
             return tx.run(partial(self._add, job, key))
 
         return self._runtime.run_within(db, enqueue)
@@ -472,16 +485,16 @@ class Job(TaskDefinition[JobStatus], Generic[P]):
             self._encode(call, {}) if type(call) is tuple else self._encode((), call)
             for call in calls
         ]
-        after_us = (self._call_options.after or timedelta(0)) // _MICROSECOND
         tenant = self._resolve_tenant("later_many", db)
 
         def enqueue(tx: Tx) -> list[Enqueued]:
             # By key, so that concurrent transactions lock their keys in one order.
             order = sorted(range(len(encoded)), key=lambda index: encoded[index][0])
+            delay = self._resolve_delay(tx, self._call_options.after)
             jobs = []
             for index in order:
                 key, arguments = encoded[index]
-                jobs.append((key, _NewJob(tx, self.name, arguments, after_us, tenant)))
+                jobs.append((key, _NewJob(tx, self.name, arguments, delay, tenant)))
             ended_keys: dict[str, str] = {}
             handles = tx.run(partial(self._add_all, tx, jobs, ended_keys))
             if ended_keys:
@@ -541,16 +554,18 @@ class Job(TaskDefinition[JobStatus], Generic[P]):
     def _cancel(self, tx: Tx, key: str, tenant: str | None) -> bool:
         return _cancel(tx, self.name, scoped(key, tenant))
 
-    def _reschedule(self, tx: Tx, key: str, tenant: str | None, after: timedelta) -> bool:
+    def _reschedule(
+        self, tx: Tx, key: str, tenant: str | None, after: datetime | timedelta
+    ) -> bool:
         _reject_running_job(tx, self.name, key, tenant)
         stored_key = scoped(key, tenant)
-        after_us = after // _MICROSECOND
+        delay = self._resolve_delay(tx, after)
 
         def move() -> bool:
-            is_moved = tasks.reschedule(tx.db, self.name, stored_key, after_us=after_us)
+            is_moved = tasks.reschedule(tx.db, self.name, stored_key, delay)
             if not is_moved:
                 return False
-            lost_us = tx.find_lost_due_us(after_us)
+            lost_us = tx.find_lost_due_us(delay.us)
             if lost_us is not None:
                 tasks.backdate(tx.db, self.name, stored_key, lost_us)
             return True
@@ -633,7 +648,7 @@ def enqueue_tick(tx: Tx, job: str, tick: datetime) -> None:
     key, document = Arguments(job, _TICK, "{tick}").encode([tick], {})
     # Another worker may have enqueued the tick, or an operator by hand and with a delay.
     if tasks.find(tx.db, "job", job, key) is None:
-        _NewJob(tx, job, canonical_json(document), 0, None).add_with_key(key)
+        _NewJob(tx, job, canonical_json(document), Delay(), None).add_with_key(key)
 
 
 def _tick_in_utc(job: str, arguments: list[object]) -> tuple[datetime]:
@@ -654,7 +669,7 @@ class _NewJob:
     tx: Tx
     name: str
     arguments: bytes
-    after_us: int
+    delay: Delay
     tenant: str | None
 
     def digest(self) -> bytes:
@@ -715,8 +730,8 @@ class _NewJob:
         if not stored_job.has_arguments(digest):
             changed_names = changed_arguments(if_readable(stored_job.body), self.arguments)
             raise PayloadMismatchError.of_key(self.name, key, changed_names)
-        if (stored_job.delay_us or 0) != self.after_us and stored_job.state == "queued":
-            _reject_another_time(tx, stored_job, self.after_us)
+        if Delay(stored_job.delay_us or 0) != self.delay and stored_job.state == "queued":
+            _reject_another_time(tx, stored_job, self.delay.us)
         if cause_digest and stored_job.state in ("queued", "parked"):
             tasks.add_cause(tx.db, stored_job, cause_digest)
         return Enqueued(key=key, created=False, state=_STATES[stored_job.state])
@@ -732,11 +747,11 @@ class _NewJob:
         order_key = db.context.identity_digest(
             "debounce", self.tenant or "", self.arguments.decode()
         ).hex()
-        pending_job = tasks.lock_last_idle(db, domain, order_key, after_us=self.after_us)
+        pending_job = tasks.lock_last_idle(db, domain, order_key, after_us=self.delay.us)
         if pending_job is not None:
             stored_key, is_too_late = pending_job
             if is_too_late:
-                tasks.reschedule(db, self.name, stored_key, after_us=self.after_us)
+                tasks.reschedule(db, self.name, stored_key, self.delay)
             return Enqueued(key=unscoped(stored_key), created=False, state="pending")
         key = _ID_PREFIX + db.new_id().hex
         seq = None if is_numbered_later else tasks.seq_after_last(db, domain, order_key)
@@ -759,8 +774,10 @@ class _NewJob:
             key=scoped(key, self.tenant),
             body=self.arguments,
             arguments_digest=digest,
-            delay_us=self.after_us or None,
-            triggered_at=self.tx.cause.delayed_since_us(self.after_us),
+            delay_us=self.delay.us or None,
+            due_us=self.delay.due_us,
+            # Also for a datetime, because a lost run may have computed it from its own start.
+            triggered_at=self.tx.cause.delayed_since_us(self.delay.us),
             cause_digest=self.tx.cause.digest,
             origin=self.tx.cause.job_origin,
             tenant=self.tenant,

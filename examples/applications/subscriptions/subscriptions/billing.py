@@ -41,8 +41,7 @@ async def payment_failed(event: ReceivedEvent, db: AsyncSession) -> None:
     await remind.later(db, invoice, attempt, "payment_failed")
     if next_attempt := event.object["next_payment_attempt"]:
         day_before = datetime.fromtimestamp(next_attempt, UTC) - timedelta(days=1)
-        delay = max(day_before - datetime.now(UTC), timedelta(0))
-        await remind.options(after=delay).later(db, invoice, attempt, "payment_reminder")
+        await remind.options(after=day_before).later(db, invoice, attempt, "payment_reminder")
 
 
 @landed.job

@@ -19,6 +19,7 @@ from sqlalchemy import (
     Connection,
     Text,
     exists,
+    func,
     literal,
     literal_column,
     select,
@@ -456,6 +457,7 @@ class EffectRequest(Struct, frozen=True, kw_only=True):
     order: OrderedEffect | None = None
     after_us: int | None = None
     """The delay before the first attempt."""
+    due_us: int | None = None
     not_after_us: int | None = None
     tenant: str | None = None
     has_stable_key: bool = False
@@ -538,6 +540,7 @@ def _build_row(
         "version": version,
         "order_policy": None if intent.order is None else intent.order.policy.value,
         "after_us": intent.after_us,
+        "due_us": intent.due_us,
         "not_after": intent.not_after_us,
         "supersedes": None if intent.after is None else intent.after.effect_id,
         "origin": intent.cause.origin,
@@ -558,6 +561,7 @@ def _build_entry(intent: EffectRequest, effect_id: UUID, version: int | None) ->
         order_key=None if order is None else order.key,
         order_seq=None if order is None else version,
         after_us=intent.after_us or 0,
+        due_us=intent.due_us,
         tenant=intent.tenant,
     )
 
@@ -695,7 +699,7 @@ def _build_insert(parts: StatementParts) -> Insert:
         is_contradicted=literal(value=False),
         is_cancel_requested=literal(value=False),
         awaits_operator=literal(value=False),
-        not_before=parts.now + parts["after_us"],
+        not_before=func.coalesce(parts["due_us"], parts.now + parts["after_us"]),
         created_at=parts.now,
     ).on_conflict_do_nothing()  # with its idempotency key, or with its version
 
@@ -718,6 +722,7 @@ _NEW: Final[Mapping[str, TypeEngine[Any]]] = {
     "version": NUMBER,
     "order_policy": TEXT,
     "after_us": NUMBER,
+    "due_us": NUMBER,
     "not_after": NUMBER,
     "supersedes": ID,
     "origin": TEXT,

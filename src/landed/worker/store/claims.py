@@ -30,6 +30,7 @@ from sqlalchemy import (
     exists,
     func,
     insert,
+    literal,
     literal_column,
     or_,
     select,
@@ -87,6 +88,8 @@ class QueueEntry(Struct, frozen=True, gc=False):
     after_us: int | None = 0
     """``None`` means never due."""
     tenant: str | None = None
+    due_us: int | None = None
+    """A Unix time that replaces ``after_us``."""
 
 
 class Claim(Struct, frozen=True, gc=False, eq=False):
@@ -182,7 +185,9 @@ def put_step(entries: Sequence[QueueEntry]) -> WriteStep:
 
 _PUT: Final = BulkStatement(
     lambda parts: parts.insert(
-        tasks, created_at=parts.now, ready_at=parts.now + parts["after_us"]
+        tasks,
+        created_at=parts.now,
+        ready_at=func.coalesce(parts["due_us"], parts.now + parts["after_us"]),
     ).on_conflict_do_nothing(),
     task_id=ID,
     kind=TEXT,
@@ -192,6 +197,7 @@ _PUT: Final = BulkStatement(
     order_key=TEXT,
     order_seq=NUMBER,
     after_us=NUMBER,
+    due_us=NUMBER,
     tenant=TEXT,
 )
 
@@ -699,9 +705,10 @@ def move(
     *,
     queue: str,
     delay_us: int | None,
+    due_us: int | None = None,
     is_crash: bool | None = False,
 ) -> None:
-    """Move an effect to ``queue``, due after ``delay_us``, and end any lease on it.
+    """Move an effect to ``queue``, due at ``due_us`` or else after ``delay_us``, and end any lease on it.
 
     Its schedule is created if missing. ``is_crash`` updates the count of expired leases, which is
     used to detect an effect that crashes workers. ``True`` counts the current lease as expired,
@@ -713,7 +720,12 @@ def move(
         expired_leases = tasks.c.expired_leases
     else:
         expired_leases = _EXPIRED_LEASES if is_crash else 0
-    values = {"queue": queue, "ready_at": None if delay_us is None else now + delay_us, **NO_LEASE}
+    ready_at = None if delay_us is None else now + delay_us
+    values = {
+        "queue": queue,
+        "ready_at": ready_at if due_us is None else literal(due_us, NUMBER),
+        **NO_LEASE,
+    }
     schedule_update = update(tasks).where(tasks.c.task_id == effect_id)
     if (
         db.conn.execute(schedule_update.values(expired_leases=expired_leases, **values)).rowcount

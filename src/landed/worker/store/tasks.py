@@ -36,6 +36,7 @@ from sqlalchemy import (
 from sqlalchemy.dialects import postgresql, sqlite
 
 from landed._internal.config import prepare_error
+from landed._internal.durations import Delay
 from landed._internal.instrumentation import current_traceparent
 from landed._internal.keys import StoredPayload
 from landed.db import markers
@@ -86,6 +87,7 @@ class NewTask:
     body: bytes | None = None
     arguments_digest: bytes | None = None
     delay_us: int | None = None
+    due_us: int | None = None
     triggered_at: int | None = None
     cause_id: UUID | None = None
     cause_digest: str | None = None
@@ -296,8 +298,8 @@ def _build_add(parts: StatementParts, *conditions: ColumnElement[bool], **values
         *conditions,
         state=literal_column("'queued'"),
         created_at=parts.now,
-        not_before=parts.now + parts["delay_us"],
-        ready_at=parts.now + func.coalesce(parts["delay_us"], literal_column("0")),
+        not_before=func.coalesce(parts["due_us"], parts.now + parts["delay_us"]),
+        ready_at=func.coalesce(parts["due_us"], parts.now + parts["delay_us"], parts.now),
         **values,
     )
 
@@ -335,6 +337,7 @@ _NEW_COLUMNS: Final[Mapping[str, Any]] = {
     "body": PAYLOAD,
     "arguments_digest": BYTES,
     "delay_us": NUMBER,
+    "due_us": NUMBER,
     "triggered_at": NUMBER,
     "cause_id": ID,
     "cause_digest": TEXT,
@@ -595,14 +598,14 @@ def _update_when_idle(conn: Connection, is_chosen: Any, *conditions: Any, **valu
     return conn.execute(statement.values(values)).rowcount
 
 
-def reschedule(db: AppConnection, function: str, key: str, *, after_us: int) -> bool:
-    """Reschedule a queued job to run ``after_us`` microseconds from now. Return whether it was found.
+def reschedule(db: AppConnection, function: str, key: str, delay: Delay) -> bool:
+    """Reschedule a queued job to run after ``delay``. Return whether it was found.
 
     A worker that has claimed the job and not started it loses its lease. A job of the caller's own
     batch, or a running one with ``atomic=False``, has started, so it is not found.
     """
     job = {"kind": "job", "function": function, "key": key}
-    due_at = db.now + after_us
+    due_at = delay.due_us or db.now + delay.us
     values = {"not_before": due_at, "ready_at": due_at, "expired_leases": 0, **NO_LEASE}
     has_started = exists().where(has_key(finished_tasks, job)) | ~_HAS_NO_RUN_LOCK
     return _update_when_idle(db.conn, has_key(tasks, job), _IS_QUEUED, ~has_started, **values) == 1

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable
-from datetime import timedelta
+from datetime import datetime, timedelta
 from typing import NamedTuple, Protocol, TypeVar
 from uuid import UUID
 
@@ -123,10 +123,11 @@ class DerivedIds:
         self.report.append(f"would cancel {_describe(call.function, *split_scoped(call.key))}")
 
     def record_rescheduled(
-        self, function: str, key: str, tenant: str | None, after: timedelta
+        self, function: str, key: str, tenant: str | None, after: datetime | timedelta
     ) -> None:
         """Report that this run has rescheduled a waiting job or effect."""
-        self.report.append(f"would reschedule {_describe(function, key, tenant)} to run in {after}")
+        when = f"at {after}" if isinstance(after, datetime) else f"in {after}"
+        self.report.append(f"would reschedule {_describe(function, key, tenant)} to run {when}")
 
     def check_not_lost(self, db: AppConnection, function: str, key: str) -> None:
         """Raise ``KeyEndedError`` if a replay has cancelled the work of a repeated call.
