@@ -168,7 +168,9 @@ class Oracle:
             (f.key and "key") or (f.is_debounced and f.handle) or (f.cause, f.is_lost and f.number)
             for f in found
         }
-        return len(causes) + (repeats if with_lost else 0)
+        return len(causes) * (
+            1 + repeats if with_lost else 1
+        )  # each handler runs for a released conflict too
 
     def _task_commits_once(self) -> Iterator[str]:
         for verb in ("ran", "ticked"):
@@ -184,7 +186,9 @@ class Oracle:
                         self._find("rejected", _effect_of(work))
                     )
                 elif verb == "ran":
-                    allowed = self._causes(work) + len(self._find("duplicated", work.of("event")))
+                    allowed = self._causes(work) * (
+                        1 + len(self._find("duplicated", work.of("event")))
+                    )
                 if self._is_non_atomic(work):
                     allowed += self._count_interruptions()
                 if len(runs) > allowed:
