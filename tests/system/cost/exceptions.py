@@ -41,7 +41,7 @@ EXCEPTIONS = [
     ),
     Exemption(
         ("retention sweep",),
-        "due paused handlerless one-key many-keys",
+        "due paused handlerless one-key many-keys large-incidents",
         "Once an hour, it checks which unfinished events have finished. That spares each handler a write.",
         is_paged=True,
     ),
