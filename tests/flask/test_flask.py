@@ -352,22 +352,6 @@ def test_a_query_in_the_app_factory_does_not_prevent_registering_jobs_or_forking
     assert shop.rows() == ["late"]
 
 
-def test_a_job_inherits_neither_the_session_nor_g_from_its_thread(new_shop, tmp_path):
-    shop, threads, inherited = new_shop(wal_url(tmp_path / "shop.db")), set(), []
-
-    @shop.landed.job(atomic=True)
-    def litter(n: int) -> None:
-        threads.add(threading.current_thread())
-        inherited.append("user" in flask.g or "user" in shop.db.session.info)
-        flask.g.user = shop.db.session.info["user"] = "ann"
-
-    with shop.create_app().app_context():
-        litter.later_many(shop.db.session, [(1,), (2,)])
-        shop.db.session.commit()
-    asyncio.run(shop.landed.worker().run_until_idle())
-    assert (len(threads), inherited) == (1, [False, False])
-
-
 def test_an_around_hook_of_a_job_runs_in_the_application_context(new_shop, tmp_path):
     shop, seen = new_shop(wal_url(tmp_path / "shop.db")), []
     shop.add_route_with_job()

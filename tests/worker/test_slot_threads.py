@@ -16,7 +16,7 @@ from typing import Any
 
 import pytest
 from sqlalchemy import text
-from sqlalchemy.orm import Session, scoped_session
+from sqlalchemy.orm import Session
 
 from landed import Landed, Tenants
 from landed.worker.execution import atomic_caller, slot_threads, slots
@@ -74,40 +74,30 @@ async def test_a_thread_takes_the_next_task_while_the_event_loop_is_blocked(app_
             await until(lambda: not threads[0].is_alive())  # it is idle
 
 
-@pytest.mark.parametrize("leftover", ["nothing", "error", "broken connection", "scoped session"])
+@pytest.mark.parametrize("leftover", ["nothing", "error", "broken connection"])
 async def test_a_thread_is_reused_only_after_a_clean_success(app_db, monkeypatch, leftover):
     monkeypatch.setattr(slot_threads, "_IDLE_S", NEVER_S)
-    app = App(app_db.url, "psycopg")
-    scoped = scoped_session(app.sessions)
-    app.landed = Landed("tests", scoped)
+    app = create_app(app_db)
     threads = []
-    inherited = []
-    sessions = []
 
     @app.landed.job(backoff=0)
     def litter(db: Session, n: int) -> None:
         threads.append(threading.current_thread())
-        inherited.append(scoped.registry.has())
         if len(threads) > 1:
             db.execute(text("SELECT 1"))
         elif leftover == "error":
             raise ValueError
         elif leftover == "broken connection":
             db.connection().connection.driver_connection.close()
-        elif leftover == "scoped session":
-            sessions.append(scoped())
-            scoped.execute(text("SELECT 1"))
 
     async with app.started():
         await app.enqueue(litter, *range(5))
         async with app.working(poll_s=0.05, concurrency=1):
             await until(lambda: count_tasks(app_db) == 0)
-            await until(lambda: not any(session.in_transaction() for session in sessions))
     first, *later = threads
     assert len(later) == (5 if leftover in ("error", "broken connection") else 4)
     assert len(set(later)) == 1
     assert (first in later) == (leftover == "nothing")
-    assert not any(inherited)
     await until(lambda: not later[0].is_alive())  # it ends with its worker
 
 

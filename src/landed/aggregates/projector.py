@@ -20,12 +20,11 @@ from uuid import UUID
 import msgspec
 from sqlalchemy.exc import SQLAlchemyError
 from sqlalchemy.ext.asyncio import AsyncSession
-from sqlalchemy.orm import Session
-from sqlalchemy.util import await_only
 
 from landed._internal.config import prepare_error
 from landed._internal.errors import ConfigurationError, LandedError, StorageError
 from landed._internal.instrumentation import suppress_spans
+from landed._internal.isolation import await_isolated, call_isolated
 from landed._internal.task_errors import RetryTransactionError
 from landed.aggregates.crash_guard import CrashGuard
 from landed.aggregates.events import read_events
@@ -308,29 +307,36 @@ def _rebuild_hint(definition: ProjectionDefinition) -> str:
 
 # --- The transaction
 
-_Apply = Callable[[FunctionSpec, object], None]
-_Work = Callable[[Session | None, _Apply], None]
-"""Application work for one transaction. It receives a synchronous session, or None with Django."""
+_Work = Sequence[_FunctionCall]
+"""The calls of one transaction."""
 
 
 def _call_work(session: Any, work: _Work) -> Any:
-    """Run ``work`` with any kind of session. With an ``AsyncSession``, return an awaitable."""
-    if not isinstance(session, AsyncSession):
-        return work(session, lambda function, event: check_finished(function.call(session, event)))
+    """Call the functions so that their result does not depend on which events share a transaction.
 
-    def apply(function: FunctionSpec, event: object) -> None:
-        check_finished(await_only(function.call(session, event)))
+    With an ``AsyncSession``, return an awaitable. With Django, ``session`` is ``None``.
+    """
 
-    return session.run_sync(work, apply)
-
-
-def _apply_calls(calls: Sequence[_FunctionCall], session: Session | None, apply: _Apply) -> None:
-    """Call the functions so that their result does not depend on which events share a session."""
-    for call in calls:
-        apply(call.function, next(call.arguments))
+    def apply(call: _FunctionCall) -> None:
+        check_finished(call.function.call(session, next(call.arguments)))
         if session is not None:
             session.flush()
             session.expunge_all()
+
+    async def apply_async(call: _FunctionCall) -> None:
+        check_finished(await call.function.call(session, next(call.arguments)))
+        await session.flush()
+        session.expunge_all()
+
+    async def apply_all_async() -> None:
+        for call in work:
+            await await_isolated(call.function.name, apply_async(call))
+
+    if isinstance(session, AsyncSession):
+        return apply_all_async()
+    for call in work:
+        call_isolated(call.function.name, apply, call)
+    return None
 
 
 class _CursorTransaction(CallTransaction):
@@ -494,8 +500,7 @@ class Projector:
         definition = self._definition
         state = self._cursor.state
         started_state = msgspec.structs.replace(state, log=(info.log_id, info.restore_epoch))
-        calls = [_FunctionCall(definition.reset, repeat(None))]
-        reset = partial(_apply_calls, calls)
+        reset = [_FunctionCall(definition.reset, repeat(None))]
         tenants: dict[str | None, bool] = {None: True}
         if self._runtime.tenants is not None:
             tenants = await self._database.read(
@@ -641,7 +646,7 @@ class Projector:
             )
             is_last = is_current and count == len(writes)
             behind_since = None if is_last else (write.at_us or self._cursor.behind_since)
-            work = partial(_apply_calls, write.calls) if write.calls else None
+            work = write.calls or None
             save_versions = partial(
                 projection_cursors.save_versions, name=self._definition.name, changes=write.versions
             )
@@ -720,6 +725,7 @@ class Projector:
             partial(suppress_spans, is_suppressed=False),
             partial(_CursorTransaction, move),
             timeout_s,
+            self._runtime.thread_resources,
         )
         error: BaseException
         try:

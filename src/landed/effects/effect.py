@@ -101,6 +101,7 @@ _SHARED_FIELDS: Final = ("concurrency", "rate_limit")
 """Contract fields that apply to an API as a whole, and not to one effect."""
 
 P = ParamSpec("P")
+R = TypeVar("R")
 F = TypeVar("F", bound=Callable[..., Any])
 
 
@@ -830,7 +831,11 @@ class Effect(TaskDefinition[Result], Generic[P]):
 
         :meta private:
         """
-        return self._arguments.decode(json.loads(payload))
+        return self._call_isolated(self._arguments.decode, json.loads(payload))
+
+    def _call_isolated(self, function: Callable[..., R], *args: Any) -> R:
+        """Call code that runs the application's validators, ``headers=`` function or predicates."""
+        return self._runtime.thread_resources.call(self.name, function, *args)
 
     async def attempt(
         self,
@@ -867,7 +872,7 @@ class Effect(TaskDefinition[Result], Generic[P]):
         )
         try:
             arguments = self.arguments(effect.payload)
-            client = client_for(self.function, recorder)
+            client = self._call_isolated(client_for, self.function, recorder)
         except Exception as e:  # noqa: BLE001  # the function has not been called
             log_error(effect, e)
             slot.is_api_at_fault = False
@@ -918,7 +923,7 @@ class Effect(TaskDefinition[Result], Generic[P]):
             if timeout.expired() and isinstance(e, TimeoutError) and not e.args:
                 e.args = (f"the attempt reached its timeout of {contract.timeout:g} s",)
             error = e
-            declared_outcome = self._declaration.classify(e)
+            declared_outcome = self._call_isolated(self._declaration.classify, e)
             scope.report(partial(log_error, effect, e, is_expected=declared_outcome is not None))
             on_error(e)
         if error is None and not recorder.writes and has_control_headers(contract, headers):
@@ -1005,7 +1010,7 @@ class Effect(TaskDefinition[Result], Generic[P]):
         }
         try:
             arguments = defaults | self.arguments(payload)
-            client = client_for(function, recorder)
+            client = self._call_isolated(client_for, function, recorder)
             with recording(recorder):
                 return await invoke(
                     self._runtime,

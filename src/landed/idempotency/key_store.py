@@ -15,7 +15,12 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar
 from sqlalchemy import Connection, Engine, inspect
 from sqlalchemy.exc import DBAPIError
 from sqlalchemy.exc import TimeoutError as PoolTimeoutError
-from sqlalchemy.ext.asyncio import AsyncEngine, AsyncSession, async_sessionmaker
+from sqlalchemy.ext.asyncio import (
+    AsyncEngine,
+    AsyncSession,
+    async_scoped_session,
+    async_sessionmaker,
+)
 from sqlalchemy.orm import Session, scoped_session, sessionmaker
 
 from landed._internal.config import prepare_error
@@ -53,6 +58,7 @@ if TYPE_CHECKING:
         sessionmaker[Session]
         | scoped_session[Session]
         | async_sessionmaker[AsyncSession]
+        | async_scoped_session[AsyncSession]
         | Engine
         | AsyncEngine
         | None
@@ -135,6 +141,7 @@ class KeyStore:
         """Whether ``run_sync`` uses the session of ``scoped`` if it is given none."""
         if isinstance(database, scoped_session):
             self.scoped = database
+        if isinstance(database, scoped_session | async_scoped_session):
             database = database.session_factory
         if isinstance(database, Engine):
             database = sessionmaker(database)

@@ -255,7 +255,9 @@ class Inbox(Source):
             id_template=self._id if isinstance(self._id, str) else "",
         )
         sources[self.name] = config
-        to_receipts = partial(self._to_receipts, registry, config)
+        to_receipts = partial(
+            registry.thread_resources.call, self.name, self._to_receipts, registry, config
+        )
         registry.inbox_queues.add(inbox_queue(self.name))
         registry.loop_factories.append(
             partial(

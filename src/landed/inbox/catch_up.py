@@ -17,6 +17,7 @@ from sqlalchemy import Connection, Row, select, update
 from landed._internal.config import ENVIRON
 from landed._internal.durations import parse_duration
 from landed._internal.errors import ConfigurationError, StorageError
+from landed._internal.isolation import call_isolated
 from landed.db import key_values
 from landed.db.connection import AppConnection
 from landed.db.database import Database
@@ -223,7 +224,7 @@ class CatchUpLoop:
         if pages is None:
             return 0
         try:
-            page = await asyncio.to_thread(next, pages, None)
+            page = await asyncio.to_thread(call_isolated, self.name, next, pages, None)
         except StorageError:
             raise
         except Exception as e:  # noqa: BLE001  # the network, or a response of another shape

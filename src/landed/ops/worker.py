@@ -6,6 +6,7 @@ Workers need no leader. Any number of them may serve any queue.
 from __future__ import annotations
 
 import asyncio
+import decimal
 import math
 import os
 import socket
@@ -72,6 +73,7 @@ def create_worker(
     Raises:
         ConfigurationError: A queue does not exist, or a retention period is too short.
     """
+    runtime.check_worker()
     context = WorkerContext(
         database=runtime.database.for_worker(_count_task_connections(concurrency)),
         registry=runtime.registry,
@@ -245,7 +247,7 @@ class Worker:
 
     async def run(self) -> None:
         """Run the application's background work until ``stop`` is called."""
-        with suppress_spans():
+        with suppress_spans(), decimal.localcontext():  # which a request must not change
             await self._run()
 
     async def _run(self) -> None:

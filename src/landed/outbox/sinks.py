@@ -14,6 +14,7 @@ import time
 from collections import OrderedDict
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from contextvars import copy_context
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 from functools import cached_property
@@ -281,7 +282,9 @@ class CustomSink:
                 self._running.remove(call)
 
         try:
-            result = await asyncio.get_running_loop().run_in_executor(self._executor, run)
+            result = await asyncio.get_running_loop().run_in_executor(
+                self._executor, copy_context().run, run
+            )
         except asyncio.CancelledError:
             call.timed_out_s = time.monotonic()
             raise

@@ -131,8 +131,8 @@ class Topic:
             self.sink = CustomSink(
                 url_or_sink,
                 threads=threads,
-                call=runtime.call_in_context,
-                finish=runtime.await_in_context,
+                call=partial(runtime.call_in_context, type(url_or_sink).__name__),
+                finish=partial(runtime.await_in_context, type(url_or_sink).__name__),
             )
 
     @overload

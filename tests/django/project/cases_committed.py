@@ -7,7 +7,6 @@ import os
 import signal
 import subprocess
 import sys
-import threading
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from datetime import timedelta
@@ -22,7 +21,6 @@ from django.core.management import CommandError, call_command
 from django.db import DatabaseError, connection, connections, transaction
 from django.http import HttpResponse
 from django.test import Client, RequestFactory
-from django.utils import timezone, translation
 from trials import effects
 from trials.effects import doubtful, events, expire, landed, refund, slow
 from trials.models import Entry, Order
@@ -81,32 +79,6 @@ def test_a_batch_commits_in_one_atomic_block_or_else_each_task_alone(missing):
     size = 1 if missing or connection.vendor == "sqlite" else 3
     expected = [(id, what) for id in ids for what in ("job", f"one of {size}")]
     assert sorted(Entry.objects.values_list("order_id", "what")) == expected
-
-
-def test_a_job_inherits_no_language_time_zone_or_connection_from_its_thread(monkeypatch):
-    monkeypatch.setattr("landed.frameworks.django.runtime._APPLICATIONS", {})
-    app = Landed(landed.name)
-    threads, states = [], set()
-
-    @app.job(atomic=True)
-    def litter(n: int) -> None:
-        threads.append(threading.current_thread())
-        aliases = [wrapper.alias for wrapper in connections.all(initialized_only=True)]
-        states.add((translation.get_language(), timezone.get_current_timezone_name(), *aliases))
-        translation.activate("de")
-        timezone.activate("Asia/Tokyo")
-        if len(threads) == 3:
-            connections["other"].ensure_connection()
-
-    async def run():
-        await app.start()
-        await app.worker(concurrency=1).run_until_idle()
-        await app.close()
-
-    litter.later_many([(n,) for n in range(6)])
-    asyncio.run(run())
-    assert len(set(threads)) < len(threads) == 6
-    assert states == {("en-us", timezone.get_default_timezone_name(), "default")}
 
 
 def test_health_checks_need_no_login_and_the_metrics_endpoint_needs_its_token(
@@ -451,3 +423,14 @@ def test_an_application_with_only_aggregates_has_probes(monkeypatch):
     Store(Landed("cards"), "memory:")
     responses = [Client().get(f"/landed/{path}") for path in ("healthz", "readyz", "metrics")]
     assert [response.status_code for response in responses] == [200, 200, 404]
+
+
+def test_a_worker_rejects_an_old_asgiref_before_it_starts(monkeypatch, tmp_path):
+    metadata = tmp_path / "asgiref-3.12.0.dist-info/METADATA"
+    metadata.parent.mkdir()
+    metadata.write_text("Name: asgiref\nVersion: 3.12.0\n")
+    monkeypatch.syspath_prepend(tmp_path)
+    with pytest.raises(ConfigurationError, match=r'3\.12\.0.*pip install "asgiref>=3\.12\.1"'):
+        landed.worker()
+    metadata.write_text("Name: asgiref\nVersion: 3.12.1\n")
+    work()

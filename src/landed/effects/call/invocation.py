@@ -90,11 +90,22 @@ async def invoke(
     def call_as_tenant() -> Any:
         with (
             replacing_closed_connections(),
-            runtime.application_context(),
             around_thread(),
             activate_tenant(runtime.tenants, tenant),
         ):
             return call()
+
+    async def await_as_tenant(result: Any) -> Any:
+        with (
+            replacing_closed_connections(),
+            around_task(),
+            activate_tenant(runtime.tenants, tenant),
+        ):
+            if function.is_async:
+                result = call()
+            while inspect.isawaitable(result):  # including `return api.post(...)` without `await`
+                result = await result
+            return result
 
     result: Any = None
     if not function.is_async:
@@ -102,7 +113,7 @@ async def invoke(
         result = await threads.call(
             function.name,
             effect.effect_id,
-            call_as_tenant,
+            partial(runtime.call_in_context, function.name, call_as_tenant),
             tenant=tenant,
             is_first_attempt=effect.attempt_no <= 1,
             engines=runtime.thread_resources.list_engines(),
@@ -112,17 +123,7 @@ async def invoke(
         if not inspect.isawaitable(result):
             return result
     try:
-        with (
-            replacing_closed_connections(),
-            nullcontext() if tenant is None else runtime.application_context(),
-            around_task(),
-            activate_tenant(runtime.tenants, tenant),
-        ):
-            if function.is_async:
-                result = call()
-            while inspect.isawaitable(result):  # including `return api.post(...)` without `await`
-                result = await runtime.await_in_context(result)
-            return result
+        return await runtime.await_in_context(function.name, await_as_tenant(result))
     except ActivationError as e:
         if function.is_async:
             raise

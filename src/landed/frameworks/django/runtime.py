@@ -7,6 +7,7 @@ from contextlib import AbstractContextManager, contextmanager, nullcontext
 from contextvars import ContextVar
 from dataclasses import dataclass
 from functools import partial
+from importlib import metadata
 from typing import Any, Final, TypeVar
 from weakref import WeakValueDictionary
 
@@ -29,6 +30,7 @@ from sqlalchemy.orm import sessionmaker
 
 from landed._internal.errors import ConfigurationError
 from landed._internal.keys import load_digest_key
+from landed._internal.packages import is_older_than
 from landed._internal.process import cached_property, running_loop
 from landed._internal.task_errors import RetryTransactionError
 from landed.db import checks, key_values, migrations
@@ -128,7 +130,7 @@ class _ProjectResources(ThreadResources):
     """Adds Django's connections. Its language, time zone and caches are context variables."""
 
     def is_thread_clean(self) -> bool:
-        return super().is_thread_clean() and not connections.all(initialized_only=True)
+        return not connections.all(initialized_only=True)
 
 
 class _ProjectRuntime(Runtime):
@@ -147,11 +149,15 @@ class _ProjectRuntime(Runtime):
         """Wrap a handler that takes a SQLAlchemy session. It may also use Django's ORM and caches."""
 
         async def call_async(session: Any, argument: Any) -> object:
-            return await self.await_in_context(await_result(call(session, argument)))
+            with self.async_context():
+                return await await_result(call(session, argument))
+
+        def call_sync(session: Any, argument: Any) -> object:
+            with self.application_context():
+                return call(session, argument)
 
         if self.is_in_harness:  # there, handlers run on the test's own thread
             return super().wrap_handler(function, call)
-        call_sync = partial(self.call_in_context, call)
         return super().wrap_handler(function, call_async if function.is_async else call_sync)
 
     # Django cleans up on its request signals. They are not sent here, because the application's own
@@ -163,16 +169,28 @@ class _ProjectRuntime(Runtime):
         try:
             yield
         finally:
-            if running_loop() is None:  # otherwise after_async_call does it
+            if running_loop() is None:  # otherwise async_context does it
                 reset_queries()
                 connections.close_all()  # the thread may end, and Django's pool would lose them
                 caches.close_all()
 
-    def after_async_call(self) -> None:
+    @contextmanager
+    def async_context(self) -> Iterator[None]:
         """Clean up as Django does between requests, after an async function has run."""
-        # Caches belong to the task. The async ORM runs on one shared thread, which never ends.
-        start_in_background(sync_to_async(_clean_up_connections)())
-        caches.close_all()
+        try:
+            yield
+        finally:
+            # Caches belong to the task. The async ORM runs on one shared thread, which never ends.
+            start_in_background(sync_to_async(_clean_up_connections)())
+            caches.close_all()
+
+    def check_worker(self) -> None:
+        """Reject an asgiref that Django allows, but whose local values pass from thread to thread."""
+        if is_older_than("asgiref", 3, 12, 1):
+            raise ConfigurationError(
+                f"The worker cannot start with asgiref {metadata.version('asgiref')}, because its tasks "
+                'could share Django\'s language and cache connections. Run `pip install "asgiref>=3.12.1"`.'
+            )
 
 
 def _clean_up_connections() -> None:
@@ -484,6 +502,8 @@ class _OrmHandler:
             nullcontext() if tenants is None else transaction_scoped_settings(tx.conn),
             activate_tenant(tenants, tx.cause.tenant),
         ):
+            if tx.cause.kind == "projection":
+                caches.all()  # otherwise each event would connect in its own context, and never close
             check_finished(self.call(None, argument))
             if wrapper.needs_rollback:
                 raise ConfigurationError(

@@ -84,7 +84,9 @@ class SharedRead(Generic[T]):
 
     def _read(self, runtime: Runtime, result: Future[T]) -> None:
         try:
-            result.set_result(runtime.call_in_context(self._read_from, runtime.database))
+            result.set_result(
+                runtime.call_in_context("readiness", self._read_from, runtime.database)
+            )
         except Exception as e:  # noqa: BLE001  # raised in the callers
             result.set_exception(e)
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable, Iterable
 from contextlib import suppress
+from functools import partial
 from typing import Any
 from uuid import UUID, uuid4
 
@@ -131,15 +132,16 @@ class DryRun:
 
         The transaction uses an async session if the application has an async handler.
         """
+        resources = self._registry.thread_resources
         for handler in self._registry.handlers.values():
             if isinstance(handler.function, AsyncHandler):
                 sessions = handler.function.sessions
                 bind = self._database.context.on
-                await run_discarded(sessions, lambda conn, call: work(bind(conn), call))  # noqa: B023  # awaited at once
+                await run_discarded(sessions, resources, lambda conn, call: work(bind(conn), call))  # noqa: B023  # awaited at once
                 return
 
         def run(db: AppConnection) -> None:
-            work(db, _call_sync)
+            work(db, partial(resources.call, "A handler"))
             raise _RollbackError
 
         with suppress(_RollbackError):
@@ -191,10 +193,6 @@ class DryRun:
                 self.failures.append(f"{row.event_id}: {name}: {prepare_error(e)}"[:500])
         created = _effects_caused_only_by(db.conn, receipt_id) - existing
         self.effects.update(dict.fromkeys(sorted(created)))
-
-
-def _call_sync(function: Any, tx: Tx, event: Any) -> None:
-    function(tx, event)
 
 
 def _effects_caused_only_by(conn: Connection, receipt_id: str) -> set[str]:

@@ -1,21 +1,25 @@
-"""The sessions and connections that a ``def`` can open by itself, as far as Landed knows them."""
+"""The sessions and connections that a function can open by itself, as far as Landed knows them."""
 
 from __future__ import annotations
 
-from contextlib import suppress
-from typing import Any
+from collections.abc import Callable, Coroutine
+from functools import partial
+from typing import Any, TypeVar
 
 from sqlalchemy import Engine
-from sqlalchemy.orm import scoped_session
-from sqlalchemy.util import ThreadLocalRegistry
+
+from landed._internal.isolation import await_isolated, call_isolated
+from landed.db.scoped_sessions import CallRegistry, ScopedSession
+
+R = TypeVar("R")
 
 
 class ThreadResources:
     """The application's session factory, and its ``scoped_session`` if Landed was given one."""
 
-    def __init__(self, sessions: Any = None, scoped: scoped_session[Any] | None = None) -> None:
+    def __init__(self, sessions: Any = None, scoped: ScopedSession | None = None) -> None:
         self._sessions = sessions
-        self._scoped = scoped
+        self.scoped = None if scoped is None else CallRegistry.install(scoped)
 
     def list_engines(self) -> list[Engine]:
         """Return the application's engines of which a thread may hold a connection."""
@@ -24,16 +28,16 @@ class ThreadResources:
 
     def is_thread_clean(self) -> bool:
         """Return whether a task has left nothing on this thread, so that it may run another."""
-        try:
-            return self._scoped is None or not self._scoped.registry.has()
-        except Exception:  # noqa: BLE001  # its `scopefunc` may need a request
-            return False
+        return True
 
-    def release(self) -> None:
-        """Close the session of a thread that ends, which would otherwise wait for the garbage collector.
+    def call(self, name: str, function: Callable[..., R], *args: Any) -> R:
+        """Call application code with its own context variables, decimal context and scoped session."""
+        if self.scoped is not None:
+            function = partial(self.scoped.call, function)
+        return call_isolated(name, function, *args)
 
-        This may block. A session with a ``scopefunc`` stays open, because other threads may share it.
-        """
-        if self._scoped is not None and isinstance(self._scoped.registry, ThreadLocalRegistry):
-            with suppress(Exception):  # its connection may be lost
-                self._scoped.remove()
+    def run(self, name: str, coroutine: Coroutine[Any, Any, R]) -> Coroutine[Any, Any, R]:
+        """Wrap a coroutine of the application, so that it is as isolated as a function in ``call``."""
+        return await_isolated(
+            name, coroutine if self.scoped is None else self.scoped.run(coroutine)
+        )

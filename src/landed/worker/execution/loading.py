@@ -97,6 +97,8 @@ class TaskLoader:
         for claim in claims:
             handler = self._handlers[claim.function]
             build = partial(builders[claim.row.kind], claim.row, handler)
+            if claim.row.kind != "job":  # a job's validators run within its call
+                build = partial(self._registry.thread_resources.call, handler.name, build)
             try:
                 call = build()
             except PayloadUnreadableError as e:

@@ -101,7 +101,9 @@ class NonAtomicCaller:
                 return False
             invocation.start()
             if function.function.is_async:
-                await _call_async(function, invocation)
+                await invocation.resources.run(
+                    invocation.handler.name, _call_async(function, invocation)
+                )
                 has_returned.set_result(True)
             else:
                 await _call_on_thread(function, invocation, has_returned, on_overdue)
@@ -183,20 +185,24 @@ async def _call_on_thread(
     on_overdue: Callable[[], Awaitable[None]],
 ) -> None:
     """Call a ``def`` and wait for its end, which ``has_returned`` also reports to other threads."""
+    name = invocation.handler.name
+
+    def call_in_hooks() -> None:
+        with invocation.around(), invocation.traced() as update_span:
+            function(invocation.call.cause, invocation.call.argument)
+            update_span(outcome="returned")
 
     def call() -> None:
         invocation.native_id = threading.get_native_id()
         try:
-            with invocation.around(), invocation.traced() as update_span:
-                function(invocation.call.cause, invocation.call.argument)
-                update_span(outcome="returned")
+            invocation.resources.call(name, call_in_hooks)
         except BaseException as e:  # even SystemExit must not end the worker
             has_returned.set_result(False)
             raise HandlerError(e) from e
         has_returned.set_result(True)
 
     has_returned.set_running_or_notify_cancel()
-    thread = asyncio.create_task(on_thread(call, name=f"handler {invocation.handler.name}"))
+    thread = asyncio.create_task(on_thread(call, name=f"handler {name}"))
     thread.add_done_callback(discard_outcome)
     try:
         await asyncio.wait([thread], timeout=invocation.timeout_s)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from contextlib import AbstractContextManager, contextmanager, nullcontext
+from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass
 from typing import Any, Protocol
 
@@ -25,7 +25,7 @@ class _Framework(Protocol):
 
     def application_context(self) -> AbstractContextManager[object]: ...
 
-    def after_async_call(self) -> None: ...
+    def async_context(self) -> AbstractContextManager[object]: ...
 
 
 @dataclass(frozen=True)
@@ -48,13 +48,8 @@ class NonAtomicHandler:
 
     async def run(self, cause: Cause, argument: Any) -> None:
         """Call an ``async def``."""
-        # As for an effect: Flask stores a tenant in its application context.
-        context = nullcontext() if cause.tenant is None else self.framework.application_context()
-        try:
-            with context, self._as_task(cause):
-                await await_result(self.call(None, argument))
-        finally:
-            self.framework.after_async_call()
+        with self.framework.async_context(), self._as_task(cause):
+            await await_result(self.call(None, argument))
 
     @contextmanager
     def _as_task(self, cause: Cause) -> Iterator[None]:

@@ -1,0 +1,200 @@
+"""Each call of application code starts from the application's settings, and leaves nothing to the next."""
+
+from __future__ import annotations
+
+import asyncio
+import decimal
+import json
+import sys
+from pathlib import Path
+
+import pytest
+from sqlalchemy import event as events
+from sqlalchemy.ext.asyncio import AsyncSession, async_scoped_session
+from sqlalchemy.orm import Session, scoped_session
+
+from landed import Landed
+from landed.providers import Stripe
+from tests.support import forked
+from tests.support.databases import on_postgres, on_sqlite
+from tests.support.sample_app import SECRET, note, until
+from tests.worker.test_job_identity import Shop as ReplayShop
+from tests.worker.test_non_atomic import Shop
+from tests.worker.test_transactions import EACH_WAY
+
+# The rows. Add each new kind of function here and to isolation_app.py.
+ATOMIC = [
+    f"atomic {kind}"
+    for kind in ("job", "handler", "batch", "done", "aggregate handler", "projection")
+]
+NOT_ATOMIC = [
+    f"{way} {kind}"
+    for kind in ("job", "handler", "done", "effect", "lookup", "tombstone", "sink", "on_incident")
+    for way in ("sync", "async")
+]
+OTHERS = ["around", "command", "evolve", "headers", "retry_on", "validator"]
+CALLED_ONCE = ["reset", "the worker's caller"]
+
+# The columns, with the value that each call must find.
+EXPECTED = {
+    "session": "new",
+    "g": None,
+    "decimal": "28 ROUND_HALF_UP",
+    "language": "fr",
+    "time zone": "Europe/Paris",
+    "variable": "nobody",
+}
+
+# The global session: a scoped session with its kind of scope, or that of a framework.
+SETUPS = [
+    "sync by thread",
+    "sync by request",
+    "sync by optional request",
+    "async by task",
+    "async by request",
+    "async by optional request",
+    "flask",
+    "django",
+]
+
+
+@pytest.mark.parametrize(
+    "setup", [SETUPS[0], *(pytest.param(setup, marks=pytest.mark.slow) for setup in SETUPS[1:])]
+)
+def test_each_call_starts_from_the_applications_settings_and_leaves_nothing(app_db, setup):
+    script = Path(__file__).with_name("isolation_app.py")
+    ran = forked.run([sys.executable, str(script), setup, app_db.url], timeout=120)
+    assert ran.returncode == 0, ran.stderr
+    report = json.loads(ran.stdout)
+    found = report["found"]
+    wrong = {
+        (kind, column): value
+        for kind, calls in found.items()
+        for state in calls
+        for column, value in state.items()
+        if value != (None if (kind, column) == ("evolve", "variable") else EXPECTED[column])
+    }
+    assert wrong == {}
+    assert {kind: min(len(calls), 2) for kind, calls in found.items()} == {
+        **dict.fromkeys([*ATOMIC, *NOT_ATOMIC, *OTHERS], 2),
+        **dict.fromkeys(CALLED_ONCE, 1),
+    }, ran.stderr
+    assert report["rows"] == {kind: 3 * len(found[kind]) for kind in ATOMIC}
+    assert report["open"] == 0
+    assert ran.stderr.count("hooked, or a module that it imported, changed decimal") == 1
+
+
+class ScopedShop(Shop):
+    """An application with a scoped session. By default, all work outside a request has one scope."""
+
+    def __init__(self, db, way, scopefunc=lambda: None):
+        super().__init__(db, way)
+        self.scoped = (async_scoped_session if self.is_async else scoped_session)(
+            self.sessions, scopefunc
+        )
+        self.landed = Landed("tests", self.scoped)
+        self.stripe = self.landed.webhooks(Stripe(SECRET))
+
+    def handle_with(self, helper):
+        """Register an atomic handler that passes the scoped session's current session to ``helper``."""
+
+        def paid(db: Session, event) -> None:
+            helper(self.scoped())
+
+        async def paid_async(db: AsyncSession, event) -> None:
+            await self.scoped().run_sync(helper)
+
+        self.stripe.on("paid", retries=0)(paid_async if self.is_async else paid)
+
+
+@EACH_WAY
+async def test_a_commit_of_the_scoped_session_fails_an_atomic_task_and_names_the_fix(app_db, way):
+    app = ScopedShop(app_db, way)
+    app.handle_with(lambda db: (db.execute(note("paid")), db.commit()))
+    async with app:
+        await app.deliver("paid", {})
+        await app.work()
+        assert "atomic=False" in str(await app.incidents())
+    assert app.notes() == []
+
+
+@pytest.mark.slow
+@EACH_WAY
+async def test_a_dry_run_discards_writes_through_the_scoped_session_and_leaves_the_callers(
+    app_db, way
+):
+    app, sessions = ScopedShop(app_db, way), []
+    app.handle_with(lambda db: (db.execute(note("paid")), sessions.append(db)))
+    own = app.scoped()
+    async with app:
+        await app.deliver("paid", {})
+        await app.work()
+        await ReplayShop.replay(app, "")
+    assert (app.notes(), len(set(sessions))) == (["paid"], 2)
+    assert app.scoped() is own
+    assert not own.in_transaction()
+
+
+@on_sqlite
+async def test_a_hook_and_an_after_commit_listener_can_commit_the_scoped_session(app_db):
+    app = ScopedShop(app_db, "sync")
+
+    def audit(_session):
+        app.scoped.execute(note("listener"))
+        app.scoped.commit()
+
+    @app.landed.around
+    def commit_afterwards(_attempt):
+        yield
+        app.scoped.commit()
+
+    @app.landed.job(atomic=False)
+    def pack() -> None:
+        app.scoped.execute(note("hook"))
+
+    app.handle_with(lambda db: (events.listen(db, "after_commit", audit), pack.later(db)))
+    async with app:
+        await app.deliver("paid", {})
+        await app.work()
+    assert app.notes() == ["listener", "hook"]
+
+
+@on_postgres
+@pytest.mark.parametrize(("scopefunc", "count"), [(lambda: None, 2), (asyncio.current_task, 4)])
+async def test_concurrent_jobs_share_no_session_and_their_tasks_follow_the_scope(
+    app_db, scopefunc, count
+):
+    app, sessions = ScopedShop(app_db, "postgresql+asyncpg", scopefunc), set()
+    both_running = asyncio.Barrier(2)
+
+    async def helper():
+        sessions.add(app.scoped())
+
+    @app.landed.job(atomic=False, timeout=20)
+    async def meet() -> None:
+        await asyncio.create_task(helper())
+        await helper()
+        await both_running.wait()
+
+    async with app:
+        app.commit("ordered", meet.later, meet.later)
+        await app.work()
+    assert len(sessions) == count
+
+
+@on_sqlite
+async def test_a_request_does_not_change_the_decimal_context_of_a_running_worker(app_db):
+    app, precisions = Shop(app_db), []
+
+    @app.landed.job(atomic=False)
+    def add() -> None:
+        precisions.append(decimal.getcontext().prec)
+
+    with decimal.localcontext(prec=12) as shared:
+        async with app, app.landed.lifespan():
+            app.enqueue(add)
+            await until(lambda: precisions)
+            shared.prec = 4
+            app.enqueue(add)
+            await until(lambda: len(precisions) == 2)
+    assert precisions == [12, 12]
