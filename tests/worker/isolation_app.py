@@ -264,7 +264,7 @@ bank = Api(
 )
 tasks, topics, cancelled = [hooked], [], []
 for way in ("sync", "async"):
-    options = {"key": "{n}", "on_unknown": "incident", "retry_on": is_retryable}
+    options = {"key": "{n}", "on_unknown": "incident", "retry_on": is_retryable, "backoff": 600}
     charge = landed.effect(bank, name=f"{way}_charge", **options)(with_api(way, "effect", time_out))
     charge.lookup(with_api(way, "lookup", lambda: Found({})))
     charge.done(name=way, atomic=False)(plain(way, "done", Result))
@@ -331,6 +331,9 @@ async def main():
     await worker.run_until_idle()
     for n in range(3):
         await asyncio.to_thread(cancel, n)
+    table = "landed_tasks" if engine.name == "sqlite" else "landed.landed_tasks"
+    with engine.begin() as conn:  # ends the delay before each lookup
+        conn.execute(text(f"UPDATE {table} SET ready_at = 1 WHERE ready_at IS NOT NULL"))
     await worker.run_until_idle()
     visit("the worker's caller", has_session=False)
     await landed.close()

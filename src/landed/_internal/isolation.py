@@ -11,12 +11,9 @@ from collections.abc import Callable, Coroutine, Generator
 from contextlib import suppress
 from contextvars import Context, copy_context
 from functools import lru_cache
-from operator import attrgetter
-from typing import Any, Final, TypeVar
+from typing import Any, TypeVar
 
 R = TypeVar("R")
-
-_read_settings: Final = attrgetter("prec", "rounding", "traps", "Emin", "Emax")
 
 
 def call_isolated(
@@ -68,7 +65,12 @@ def _copy_decimal() -> decimal.Context:
 
 
 def _check_decimal(name: str, context: Context, original: decimal.Context) -> None:
-    if _read_settings(context.run(decimal.getcontext)) != _read_settings(original):
+    own = context.run(decimal.getcontext)
+    if (
+        own.prec != original.prec
+        or own.rounding != original.rounding
+        or own.traps != original.traps
+    ):
         _warn_once(name)
 
 
