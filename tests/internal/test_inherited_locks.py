@@ -39,6 +39,9 @@ def find_locks() -> set:
     kinds = {kind for kind in set(map(type, objects)) if is_tested(kind.__module__)}
     owners = [item for item in objects if type(item) in kinds]
     owners += [module for name, module in list(sys.modules.items()) if is_tested(name)]
+    owners += [
+        item for item in objects if type(item).__module__ == "sqlalchemy.util.queue"
+    ]  # of pools
     members = [member for kind in kinds for member in vars(kind).values()]
     owners += [member for member in members if isinstance(member, functools.cached_property)]
     values = [value for owner in owners for value in list(getattr(owner, "__dict__", {}).values())]
