@@ -16,8 +16,7 @@ from typing import Any, Final
 import flask
 from sqlalchemy.orm import Session
 
-from landed.db.commit_guard import is_guarded
-from landed.db.sessions import COMMITTED, HANDLER_TX
+from landed.db.sessions import COMMITTED
 
 
 @dataclass
@@ -54,9 +53,7 @@ def sharing(session: Session) -> Iterator[None]:
     patched_close = vars(session).get("close")
 
     def close_unless_nested() -> None:
-        # A task's helper may call `remove()`, and so does the teardown of a nested context.
-        is_in_task = HANDLER_TX in session.info and is_guarded(session)
-        if _current_context() is shared.context and not is_in_task:
+        if _current_context() is shared.context:  # the teardown of a nested context also closes it
             close()
 
     vars(session)["close"] = close_unless_nested
