@@ -153,6 +153,15 @@ async def test_other_mounts_are_accepted(tmp_path, mount, mode, name):
             assert await asyncio.to_thread(landed.run_sync, place, Key.shared("k"), db) == "placed"
 
 
+async def test_a_default_log_rejects_a_mounted_database_without_wal_too(tmp_path, mount):
+    mount(path := create(tmp_path / "db", "DELETE"))
+    landed = Landed("shop", engine_for(path))
+    Store(landed).aggregate("card", Card(), evolve_card)
+    with pytest.raises(ConfigurationError, match=f"own event log.*{FIX}"):
+        await landed.lifespan().__aenter__()
+    assert list(tmp_path.glob("db-log*")) == []
+
+
 DJANGO = """
 import sys, django
 from django.conf import settings
