@@ -307,6 +307,8 @@ def _rebuild_hint(definition: ProjectionDefinition) -> str:
 
 # --- The transaction
 
+_SQLITE_WRITES_MAX: Final = 64
+"""A transaction locks out all other writers there, and the worker can pause only between two."""
 _Work = Sequence[_FunctionCall]
 """The calls of one transaction."""
 
@@ -634,6 +636,8 @@ class Projector:
             # Halving would lose a process or a thread in each step.
             is_suspect = self._guard.is_in_trial or self._is_in_overdue_span()
             writes_max = 1 if is_suspect else self._writes_max
+            if not self._database.is_postgres:
+                writes_max = min(writes_max, _SQLITE_WRITES_MAX)
             count = _count_same_tenant(writes[:writes_max])
             write = _merge_writes(writes[:count])
             state = self._cursor.state
