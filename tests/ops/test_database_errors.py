@@ -118,6 +118,7 @@ async def test_no_kind_of_task_shows_the_failing_row(app_db, driver, wrapper, sp
         await bank.deliver("payout.paid", {})
         await bank.check(6)
     assert {IBAN in span.to_json() for span in spans.get_finished_spans()} == {False}
+    assert any(", in atomic" in span.to_json() for span in spans.get_finished_spans())
 
 
 @pytest.mark.slow

@@ -150,7 +150,9 @@ def _record_span(
             # OpenTelemetry would record the whole text of each cause, with a statement's parameters.
             texts = {
                 "exception.message": prepare_error(str(e)),
-                "exception.stacktrace": prepare_error("".join(traceback.format_exception(e))),
+                "exception.stacktrace": "\n".join(
+                    prepare_error(part).rstrip() for part in traceback.format_exception(e)
+                ),
             }
             current.record_exception(e, texts)
             update(error=prepare_error(e))
