@@ -87,6 +87,9 @@ async def test_each_conflict_is_decided_alone_and_reaches_the_handler_of_its_own
         second, third = await bank.members(payments)
         assert dict(second["details"])["Differs in"] == "cents"
         assert dict(third["details"])["Differs in"] == "cents, memo"
+        path = f"/api/activity/{third['payload_id']}/payload"
+        shown = (await bank.http("POST", path, json={"reason": "to compare"})).json()["payloads"]
+        assert [json.loads(payload["text"])["cents"] for payload in shown] == [1, 3]
         for incident, action in (second, "release"), (third, "reject"), (refund, "release"):
             assert await bank.resolve(incident, action) == 200
         for _ in range(2):
@@ -148,9 +151,9 @@ async def test_after_retention_a_redelivery_is_a_duplicate_and_a_conflict_can_be
         assert bank.notes() == ["paid paid 1", "refunded refunded 2"]
 
 
-@pytest.mark.parametrize("reference", ["ann", "thank/1"])
+@pytest.mark.parametrize(("reference", "action"), [("ann", "release"), ("thank/1", "reject")])
 async def test_an_erasure_covers_the_conflicts_of_its_subject_once_they_are_decided(
-    app_db, reference
+    app_db, reference, action
 ):
     def erase() -> int:
         return run(["erase", reference, "--names", "--yes", "--database", app_db.url])
@@ -165,7 +168,7 @@ async def test_an_erasure_covers_the_conflicts_of_its_subject_once_they_are_deci
         await bank.work()
         own, _ = await bank.incidents()
         assert erase() == 1
-        await bank.resolve(own, "reject")
+        await bank.resolve(own, action)
         assert erase() == 0
         await bank.send("paid", 4, street="Elm Street")
         assert (is_stored(b"Elm Street"), is_stored(b"Oak Street")) == (False, True)

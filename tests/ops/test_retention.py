@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from sqlalchemy import select, update
 
+from landed.db.tables import receipt_conflicts
 from landed.effects.rules.states import Ambiguous, Success
 from landed.effects.store import records as effects
 from landed.effects.store import state_changes
@@ -22,6 +23,7 @@ from tests.support.internals import receipts as receipt_rows
 DAY = 86_400_000_000
 POLICY = retention.RetentionPolicy(age_us=DAY)
 _TIMES = (
+    receipt_conflicts.c.received_at,
     receipt_rows.c.finished_at,
     effect_rows.c.finished_at,
     finished_tasks.c.finished_at,

@@ -13,6 +13,7 @@ from landed.db.connection import AppConnection
 from landed.db.markers import Marker
 from landed.db.tables import receipt_conflicts, receipts
 from landed.inbox.classification import TYPE_IGNORED
+from landed.inbox.legacy_conflicts import find_undecided
 
 UNHANDLED: Final = "unhandled"
 """The state of an event that was ignored for its type. A redelivery is handled if it has a handler."""
@@ -33,16 +34,19 @@ COLUMNS: Final = list(
 
 
 def write_markers(db: AppConnection, rows: Sequence[Row[Any]]) -> None:
-    """Store the markers of events that are about to be deleted, and of their conflicting payloads."""
+    """Store the markers of events that are about to be deleted, and of their decided conflicts."""
     if not rows:
         return
     identities = {row.receipt_id: bytes(row.identity_digest) for row in rows}
     conflicts = select(*receipt_conflicts.c["receipt_id", "fingerprint"]).where(
         receipt_conflicts.c.receipt_id.in_(identities)
     )
+    conflict_rows = db.conn.execute(conflicts).all()
+    undecided = {id: find_undecided(db, id) for id in {row.receipt_id for row in conflict_rows}}
     conflict_markers = [
         Marker(conflict_digest(identities[id], bytes(fingerprint)))
-        for id, fingerprint in db.conn.execute(conflicts)
+        for id, fingerprint in conflict_rows
+        if bytes(fingerprint) not in undecided[id]
     ]
     markers.write(db, [*map(_marker_of, rows), *conflict_markers])
     newest_us_by_source = {

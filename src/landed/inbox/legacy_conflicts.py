@@ -27,12 +27,12 @@ def is_decided(db: AppConnection, receipt_id: UUID, fingerprint: bytes) -> bool:
     )
     if not db.conn.scalar(select(is_stored)):
         return False
-    return fingerprint not in _find_undecided(db, receipt_id)
+    return fingerprint not in find_undecided(db, receipt_id)
 
 
 def close(db: AppConnection, receipt_id: UUID, *, by: str, why: str) -> None:
     """Close an event's ``CONFLICT`` incident. The sender can still redeliver the undecided bodies."""
-    for conflict_id in _find_undecided(db, receipt_id).values():
+    for conflict_id in find_undecided(db, receipt_id).values():
         # The body stays as evidence, but no delivery matches it any more.
         db.conn.execute(
             update(receipt_conflicts)
@@ -43,7 +43,7 @@ def close(db: AppConnection, receipt_id: UUID, *, by: str, why: str) -> None:
     close_subjects(db, [receipt_id], by=by, note=why, only=CONFLICT)
 
 
-def _find_undecided(db: AppConnection, receipt_id: UUID) -> dict[bytes, UUID]:
+def find_undecided(db: AppConnection, receipt_id: UUID) -> dict[bytes, UUID]:
     """Return the row ids of the undecided bodies under an event's id, by their fingerprints."""
     rows = db.conn.execute(
         select(*receipt_conflicts.c["fingerprint", "conflict_id", "received_at"])

@@ -14,13 +14,13 @@ from dataclasses import dataclass, field, replace
 from typing import Any, Final, NamedTuple
 from uuid import UUID
 
-from sqlalchemy import Connection, case, insert, null, select, update
+from sqlalchemy import Connection, case, func, insert, null, select, update
 from sqlalchemy.sql.dml import ReturningInsert
 
 from landed._internal.config import prepare_error
 from landed._internal.fingerprint import JCS, RAW, Fingerprint, fingerprint_raw
 from landed._internal.instrumentation import current_traceparent
-from landed._internal.keys import if_readable
+from landed._internal.keys import StoredPayload, if_readable
 from landed._internal.tenants import scoped_order_key
 from landed.db import key_values, markers
 from landed.db.connection import AppConnection, insert_into
@@ -287,13 +287,22 @@ def store_receipts(db: AppConnection, arrivals: Sequence[NewReceipt]) -> list[Re
     _store_quarantined(db, new_receipts, positions)
     enqueue(db, new_receipts, positions | first_attempt_positions(db, new_receipts))
     results: list[ReceiptResult] = []
+    conflicts: list[_Conflict] = []
     for arrival, id, digest in zip(arrivals, ids, digests, strict=True):
         if id in inserted:
             results.append(StoredReceipt(id, _disposition_name(arrival.disposition)))
         elif digest in existing_by_digest:
-            results.append(_classify_redelivery(db, arrival, existing_by_digest[digest]))
+            results.append(_classify_redelivery(db, arrival, existing_by_digest[digest], conflicts))
         else:
-            results.append(_classify_deleted(db, arrival, digest, markers_by_digest[digest]))
+            results.append(
+                _classify_deleted(db, arrival, digest, markers_by_digest[digest], conflicts)
+            )
+    # Each locks the incident of its type, so a consistent order prevents a deadlock between two groups.
+    conflicts.sort(
+        key=lambda conflict: (conflict.arrival.verified.source, conflict.arrival.event.type)
+    )
+    for conflict in conflicts:
+        _quarantine_conflict(db, conflict)
     return results
 
 
@@ -733,13 +742,13 @@ def handler_task(
 
 
 def _classify_redelivery(
-    db: AppConnection, arrival: NewReceipt, existing: _ExistingReceipt
+    db: AppConnection, arrival: NewReceipt, existing: _ExistingReceipt, conflicts: list[_Conflict]
 ) -> ReceiptResult:
     """Compare a redelivered event with the stored event that has the same id.
 
     Returns:
         A ``DuplicateReceipt`` if the payloads match. A ``ConflictingReceipt`` if they differ; the
-        delivery is then quarantined, unless the event was erased.
+        delivery is then added to ``conflicts``, unless the event was erased.
         A ``StoredReceipt`` if they match and the event, which could not be handled before, has
         now been enqueued.
     """
@@ -765,18 +774,22 @@ def _classify_redelivery(
     if _is_erased(db.conn, existing.receipt_id):
         _report_erased_conflict(db, arrival, existing)
     elif not legacy_conflicts.is_decided(db, existing.receipt_id, fingerprint):
-        _quarantine_conflict(db, arrival, existing.identity, fingerprint, existing)
+        conflicts.append(_Conflict(arrival, existing.identity, fingerprint, existing))
     return ConflictingReceipt(existing.receipt_id)
 
 
 def _is_erased(conn: Connection, receipt_id: UUID) -> bool:
     """Return whether an event was erased. A concurrent erasure ends first, or waits for the commit."""
     level = select(receipts.c.erased_level).where(receipts.c.receipt_id == receipt_id)
-    return bool(conn.scalar(level.with_for_update(key_share=True)))
+    return bool(conn.scalar(level.with_for_update(read=True)))
 
 
 def _classify_deleted(
-    db: AppConnection, arrival: NewReceipt, identity: bytes, marker: markers.Marker
+    db: AppConnection,
+    arrival: NewReceipt,
+    identity: bytes,
+    marker: markers.Marker,
+    conflicts: list[_Conflict],
 ) -> ReceiptResult:
     """Compare a redelivered event with the marker of the deleted event that has the same id.
 
@@ -792,7 +805,7 @@ def _classify_deleted(
     if is_same and not (is_unhandled and isinstance(arrival.disposition, AcceptedEvent)):
         return DuplicateReceipt(UUID(bytes=marker.digest), disposition)
     if not is_same and not marker.details.get("erased"):
-        _quarantine_conflict(db, arrival, identity, fingerprint, None)
+        conflicts.append(_Conflict(arrival, identity, fingerprint, None))
         return ConflictingReceipt(UUID(bytes=marker.digest))
     if not is_same and markers.find(db.conn, compacted.conflict_digest(identity, fingerprint)):
         return ConflictingReceipt(UUID(bytes=marker.digest))
@@ -809,7 +822,9 @@ def _classify_deleted(
     if row["erased_level"] > 1:
         row |= ERASED_NAMES
     _RESTORE.run_returning(db, [row])
-    return _classify_redelivery(db, arrival, _read_existing(db.conn, [identity])[identity])
+    return _classify_redelivery(
+        db, arrival, _read_existing(db.conn, [identity])[identity], conflicts
+    )
 
 
 def _fingerprint_in(db: AppConnection, arrival: NewReceipt, form: str) -> tuple[str, bytes]:
@@ -864,24 +879,36 @@ def version_conflict_cause(source: str) -> str:
     return incidents.cause_digest("several versions", source)
 
 
-def _quarantine_conflict(
-    db: AppConnection,
-    arrival: NewReceipt,
-    identity: bytes,
-    fingerprint: bytes,
-    existing: _ExistingReceipt | None,
-) -> None:
+class _Conflict(NamedTuple):
+    arrival: NewReceipt
+    identity: bytes
+    """The digest of the first event with its id."""
+    fingerprint: bytes
+    """The delivery's keyed hash, under the scheme of the first event."""
+    existing: _ExistingReceipt | None
+    """The first event, or ``None`` if retention has deleted it."""
+
+
+def find_first_body(db: AppConnection, receipt_id: UUID) -> StoredPayload | None:
+    """Return the body of the event from which a quarantined delivery differs, if there is one."""
+    query = select(*receipts.c["source", "event_source", "event_id", "tenant"]).where(
+        receipts.c.receipt_id == receipt_id,
+        receipts.c.disposition == "quarantined",
+        func.length(receipts.c.identity_digest)
+        == markers.DIGEST_BYTES,  # only a conflict's is that short
+    )
+    if (names := db.conn.execute(query).first()) is None:
+        return None
+    identity = db.context.identity_digest(*(name for name in names if name is not None))
+    return db.conn.scalar(select(receipts.c.body).where(receipts.c.identity_digest == identity))
+
+
+def _quarantine_conflict(db: AppConnection, conflict: _Conflict) -> None:
     """Store a conflicting delivery as a quarantined event of its own, unless it has arrived before.
 
     It takes its place in an order only when it is released, so no other event waits for it.
-
-    Args:
-        db: The connection, in a transaction.
-        arrival: The conflicting delivery.
-        identity: The digest of the first event with its id.
-        fingerprint: The delivery's keyed hash, under the scheme of the first event.
-        existing: The first event, or ``None`` if retention has deleted it.
     """
+    arrival, identity, fingerprint, existing = conflict
     # The two differ if the volatile fields have changed since the first event.
     fingerprints = db.context.content_digest(arrival.fingerprint.digest), fingerprint
     digests = [compacted.conflict_digest(identity, value) for value in fingerprints]

@@ -21,7 +21,7 @@ from landed.db.statements import ID, TEXT, BulkStatement
 from landed.db.tables import audit_log, effects, receipt_conflicts, receipts
 from landed.inbox import quarantine
 from landed.inbox.classification import SourceConfig
-from landed.inbox.receipts import RECEIPT, Routes
+from landed.inbox.receipts import RECEIPT, Routes, find_first_body
 from landed.worker.store.tasks import all_tasks
 
 # --- Operator actions
@@ -237,7 +237,7 @@ KINDS: Final = tuple(_CONTENTS)
 def reveal(db: AppConnection, action: Action, kind: str, id: UUID) -> list[bytes]:
     """Return decrypted payloads for an operator to view, and record the access in the audit log.
 
-    ``kind`` is ``receipt`` for a received event's body and the conflicting ones that 0.2.0 stored,
+    ``kind`` is ``receipt`` for a received event's body and those that it conflicts with, oldest first,
     ``effect`` for an effect's arguments and result, or ``task`` for a job's arguments or a message's
     body. Erased payloads are omitted.
 
@@ -248,6 +248,7 @@ def reveal(db: AppConnection, action: Action, kind: str, id: UUID) -> list[bytes
         db.conn.scalar(select(content).where(column == id)) for column, content in _CONTENTS[kind]
     ]
     if kind == RECEIPT:
+        stored.insert(0, find_first_body(db, id))
         conflicts = select(receipt_conflicts.c.body).where(receipt_conflicts.c.receipt_id == id)
         stored += db.conn.scalars(conflicts.order_by(receipt_conflicts.c.conflict_id))
     payloads = [payload for payload in map(readable, stored) if payload is not None]

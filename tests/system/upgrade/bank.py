@@ -11,7 +11,7 @@ from sqlalchemy.orm import Session, sessionmaker
 from landed import Landed, ReceivedEvent
 from landed.providers import Webhook
 
-landed = Landed("bank", sessionmaker(create_engine(os.environ["BANK_URL"])))
+landed = Landed("tests", sessionmaker(create_engine(os.environ["BANK_URL"])))
 source = landed.webhooks(
     Webhook(
         "bank",

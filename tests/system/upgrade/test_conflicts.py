@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.ops.test_retention import event_ids, expire
 from tests.support.database_tools import databases  # noqa: F401
 from tests.system.upgrade.deployment import NEW
 
@@ -94,3 +95,16 @@ def test_the_old_release_lists_and_releases_a_new_conflict_and_knows_its_redeliv
     assert old.resolve_all("retry") == 2
     assert old.deliver(*events) == ["a:paid:2", "a:refunded:3"]
     assert old.resolve_all("retry") == 0
+
+
+def test_a_body_that_the_old_release_dropped_can_be_redelivered_after_retention(old, app_db):
+    old, new = Release(old, app_db.url), Release(NEW, app_db.url)
+    events = "a:paid:1", "a:paid:2", "a:paid:3"
+    old.deliver(*events)
+    old.resolve_all("accept-both")
+    assert old.deliver() == ["a:paid:3"]
+    expire(app_db, days=400)
+    assert event_ids(app_db) == []
+    new.deliver(*events)
+    new.resolve_all("retry")
+    assert new.deliver() == ["a:paid:2"]
