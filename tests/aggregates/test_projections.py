@@ -681,3 +681,17 @@ async def test_evolve_and_a_rebuild_use_the_decimal_settings_of_the_application(
         await release.projection.rebuild()
         await release.do(move, taxed["a"], 1)
     assert taxes == ["0.13"] * 2
+
+
+@on_sqlite
+async def test_a_backlog_is_applied_in_short_transactions_on_sqlite(app_db):
+    def move_often(_purse: Purse) -> list[Moved]:
+        return [Moved(1)] * 10
+
+    sessions = []
+    async with Release(app_db) as release:
+        release.before = lambda _event, db: sessions.append(db)
+        for _ in range(7):
+            await release.do(move_often, "a")
+        await release.work()
+    assert [sessions.count(db) for db in dict.fromkeys(sessions)] == [30, 30, 10]

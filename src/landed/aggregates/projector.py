@@ -10,10 +10,11 @@ different tenants. The result does not depend on which commands share a transact
 from __future__ import annotations
 
 import logging
+from bisect import bisect
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
-from itertools import chain, groupby, repeat
+from itertools import accumulate, chain, groupby, repeat
 from typing import Any, Final, NamedTuple
 from uuid import UUID
 
@@ -307,7 +308,7 @@ def _rebuild_hint(definition: ProjectionDefinition) -> str:
 
 # --- The transaction
 
-_SQLITE_WRITES_MAX: Final = 64
+_SQLITE_CALLS_MAX: Final = 32
 """A transaction locks out all other writers there, and the worker can pause only between two."""
 _Work = Sequence[_FunctionCall]
 """The calls of one transaction."""
@@ -637,7 +638,8 @@ class Projector:
             is_suspect = self._guard.is_in_trial or self._is_in_overdue_span()
             writes_max = 1 if is_suspect else self._writes_max
             if not self._database.is_postgres:
-                writes_max = min(writes_max, _SQLITE_WRITES_MAX)
+                call_counts = list(accumulate(len(write.calls) for write in writes[:writes_max]))
+                writes_max = max(1, bisect(call_counts, _SQLITE_CALLS_MAX))
             count = _count_same_tenant(writes[:writes_max])
             write = _merge_writes(writes[:count])
             state = self._cursor.state
