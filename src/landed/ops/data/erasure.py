@@ -117,11 +117,12 @@ def find_matches(db: AppConnection, reference: str, tenant: str | None = None) -
         for row in _select_rows(conn, effect_causes.c.effect_id, matches.effects)
         if row.cause_kind == "receipt"
     }
+    matches.receipts |= _find_conflicts(conn, matches.receipts)
     _add_consequences(conn, matches)
     matches.receipts |= _existing_ids(
         conn, receipts.c.receipt_id, origins
     )  # some may have been deleted
-    matches.receipts |= _find_conflicts(conn, matches.receipts)
+    matches.receipts |= _find_conflicts(conn, origins)
     matches.needed = set(_find_needed(conn, matches))
     return matches
 
