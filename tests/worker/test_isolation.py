@@ -6,20 +6,18 @@ import asyncio
 import decimal
 import json
 import sys
-from contextlib import nullcontext, suppress
 from pathlib import Path
 
 import pytest
 from sqlalchemy import event as events
-from sqlalchemy import select, text
 from sqlalchemy.ext.asyncio import AsyncSession, async_scoped_session
-from sqlalchemy.orm import Session, registry, scoped_session
+from sqlalchemy.orm import Session, scoped_session
 
 from landed import Landed
 from landed.providers import Stripe
 from tests.support import forked
 from tests.support.databases import on_postgres, on_sqlite
-from tests.support.sample_app import SECRET, note, notes, until
+from tests.support.sample_app import SECRET, note, until
 from tests.worker.test_job_identity import Shop as ReplayShop
 from tests.worker.test_non_atomic import Shop
 from tests.worker.test_transactions import EACH_WAY
@@ -118,65 +116,6 @@ async def test_a_commit_of_the_scoped_session_fails_an_atomic_task_and_names_the
         await app.work()
         assert "atomic=False" in str(await app.incidents())
     assert app.notes() == []
-
-
-class Note:
-    def __init__(self, text: str) -> None:
-        self.text = text
-
-
-registry().map_imperatively(Note, notes)
-USES = {
-    "read": lambda db: (db.execute(text("SELECT 1")), db.scalars(select(Note)).all()),
-    "statement": lambda db: db.execute(note("helper")),
-    "object": lambda db: db.add(Note("helper")),
-    "attribute": lambda db: setattr(db.scalars(select(Note)).one(), "text", "helper"),
-}
-
-
-@on_postgres
-@pytest.mark.parametrize("way", ["sync", "postgresql+asyncpg"])
-@pytest.mark.parametrize(
-    ("use", "situation", "stored"),
-    [
-        ("statement", "fails", []),
-        ("object", "fails", []),
-        ("attribute", "fails", []),
-        ("read", "fails", ["job"]),
-        ("object", "fails in a savepoint", ["job"]),
-        ("object", "handles an error", ["job", "helper"]),
-    ],
-)
-async def test_a_write_that_a_failing_helper_discards_is_never_committed(
-    app_db, way, use, situation, stored
-):
-    app = ScopedShop(app_db, way)
-
-    def helper() -> None:
-        with app.scoped().sync_session if app.is_async else app.scoped() as db:
-            USES[use](db)
-            if "fails" in situation:
-                raise LookupError
-
-    def handle(db: Session) -> None:
-        db.add(Note("job"))
-        if "fails" in situation:
-            db.close()  # the helper's use of the session begins after this
-        try:
-            raise ValueError  # noqa: TRY301
-        except ValueError:
-            with (
-                suppress(LookupError),
-                db.begin_nested() if "savepoint" in situation else nullcontext(),
-            ):
-                helper()
-
-    app.handle_with(handle)
-    async with app:
-        await app.deliver("paid", {})
-        await app.work()
-        assert ("begin_nested" in str(await app.incidents())) == (not stored)
-    assert app.notes() == stored
 
 
 @on_postgres

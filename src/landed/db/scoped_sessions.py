@@ -7,7 +7,6 @@ requests raises outside them, or returns the same value for all work.
 from __future__ import annotations
 
 import asyncio
-import sys
 import threading
 from collections.abc import Callable, Coroutine, Iterator
 from contextlib import contextmanager, suppress
@@ -15,9 +14,8 @@ from contextvars import ContextVar
 from dataclasses import dataclass, field
 from typing import Any, Final, TypeVar
 
-from sqlalchemy import event
 from sqlalchemy.ext.asyncio import AsyncSession, async_scoped_session
-from sqlalchemy.orm import ORMExecuteState, Session, scoped_session
+from sqlalchemy.orm import Session, scoped_session
 from sqlalchemy.util import ScopedRegistry
 
 from landed._internal.process import running_loop
@@ -30,60 +28,6 @@ ScopedSession = scoped_session[Any] | async_scoped_session[Any]
 _CLOSE_S: Final = 5.0
 
 
-class _LentSession:
-    """An atomic task's session, which helpers use and close as if it were their own.
-
-    A ``close()`` must not end the task's transaction. But a helper that fails relies on it to discard half
-    of its work. Only the whole task can be rolled back, so it must then fail.
-    """
-
-    def __init__(self, session: Session | AsyncSession) -> None:
-        self.session = session
-        self.sync = session.sync_session if isinstance(session, AsyncSession) else session
-        self.discarding_error: BaseException | None = None
-        self._earlier_changes: set[int] | None = None
-        """The objects that were already changed at the first use since the last ``close()``."""
-        self._has_written = False
-        self._handled_error: BaseException | None = None
-        """The exception that was being handled at the last use, so it is not the helper's own."""
-        self._is_observed = False
-
-    def lend(self) -> Session | AsyncSession:
-        if not self._is_observed:
-            self._is_observed = True
-            event.listen(self.sync, "do_orm_execute", self._on_execute)
-            event.listen(self.sync, "before_attach", lambda *_: self._on_use(is_write=True))
-            event.listen(
-                self.sync, "before_flush", lambda *_: self._on_use(is_write=self._has_new_changes())
-            )
-        if self._earlier_changes is None:
-            self._earlier_changes = self._find_changes()
-            self._has_written = False
-            self._handled_error = sys.exception()
-        return self.session
-
-    def close(self) -> None:
-        is_failing = sys.exception() not in (None, self._handled_error)
-        is_exposed = self._earlier_changes is not None and not self.sync.in_nested_transaction()
-        if is_failing and is_exposed and (self._has_written or self._has_new_changes()):
-            self.discarding_error = sys.exception()
-        self._earlier_changes = None
-
-    def _on_execute(self, state: ORMExecuteState) -> None:
-        sql = getattr(state.statement, "text", "")
-        self._on_use(is_write=not state.is_select and sql.lstrip()[:6].upper() != "SELECT")
-
-    def _on_use(self, *, is_write: bool) -> None:
-        self._handled_error = sys.exception()
-        self._has_written |= is_write and not self.sync.in_nested_transaction()
-
-    def _find_changes(self) -> set[int]:
-        return set(map(id, (*self.sync.new, *self.sync.dirty, *self.sync.deleted)))
-
-    def _has_new_changes(self) -> bool:
-        return bool(self._find_changes().difference(self._earlier_changes or ()))
-
-
 @dataclass
 class _Call:
     owner: object
@@ -92,15 +36,15 @@ class _Call:
     """The scopes that it shares with the threads and tasks that it starts."""
     sessions: dict[object, Any] = field(default_factory=dict)
     """By scope."""
-    lent: _LentSession | None = None
+    task_session: Session | AsyncSession | None = None
     children: dict[asyncio.Task[Any], AsyncSession] = field(default_factory=dict)
     """The sessions that the asyncio tasks of an atomic function have opened in other scopes."""
 
     def find(self, scope: object) -> Any:
         # After the commit, a listener needs another session to write.
-        if self.lent is None or COMMITTED in self.lent.sync.info:
+        if self.task_session is None or COMMITTED in self.task_session.info:
             return self.sessions.get(scope)
-        return self.lent.lend()
+        return self.task_session
 
     def find_abandoned(self) -> list[AsyncSession]:
         """Return the sessions that its finished children have left in a transaction."""
@@ -163,34 +107,27 @@ class CallRegistry(ScopedRegistry[Any]):
     def providing(self, session: Session | AsyncSession) -> Iterator[None]:
         """Make an atomic task's session the scoped one, and ignore its ``close()``, within the block."""
         call = self._call.get()
-        lent = call.lent = _LentSession(session)
-        for (
-            of_hook
-        ) in call.sessions.values():  # a filter of the application may read its tenant there
+        sync_session = session.sync_session if isinstance(session, AsyncSession) else session
+        call.task_session = session
+        # A filter of the application may read its tenant from `info`.
+        for of_hook in call.sessions.values():
             session.info.update(
                 item for item in of_hook.info.items() if not str(item[0]).startswith("landed.")
             )
-        vars(lent.sync)["close"] = lent.close  # `remove()` calls it too
+        vars(sync_session)["close"] = lambda: None  # `remove()` calls it too
         try:
             yield
         finally:
-            del vars(lent.sync)["close"]
-            call.lent = None
+            del vars(sync_session)["close"]
+            call.task_session = None
 
-    def check_committable(self) -> None:
-        """Raise ``MisuseError`` if the task's commit would not store what its helpers meant to store."""
-        call = self._call.get()
-        if call.lent is not None and call.lent.discarding_error is not None:
-            raise MisuseError(
-                "A helper failed after a write, and closed the scoped session to discard it. That session "
-                "is the task's, so the whole task was rolled back. Call the helper in `with "
-                "db.begin_nested():`, or pass atomic=False."
-            ) from call.lent.discarding_error
-        if call.find_abandoned():
+    def check_children(self) -> None:
+        """Raise ``MisuseError`` if a write of an atomic function's asyncio task may be about to vanish."""
+        if self._call.get().find_abandoned():
             raise MisuseError(
                 "An asyncio task, as of gather or wait_for, got another session from the scopefunc, and "
-                "left its transaction open. Both were rolled back. Pass it the function's session, or "
-                "commit and remove its own."
+                "left a transaction open. Only what that session had committed is stored. Pass the "
+                "function's session to that task, or call remove() at its end."
             )
 
     def add_scope(self) -> None:
@@ -216,7 +153,7 @@ class CallRegistry(ScopedRegistry[Any]):
         if scope in call.scopes or scope in call.sessions:
             return call
         # In a scope that the call has opened by itself, one of its tasks may have created the session.
-        is_free = call.lent is not None or scope is None or not self._original.has()
+        is_free = call.task_session is not None or scope is None or not self._original.has()
         if not is_free or call.owner != _find_owner():
             return None
         call.scopes.add(scope)
@@ -224,7 +161,7 @@ class CallRegistry(ScopedRegistry[Any]):
 
     def _get_original(self) -> Any:
         call = self._call.get(None)
-        is_new = call is not None and call.lent is not None and not self._original.has()
+        is_new = call is not None and call.task_session is not None and not self._original.has()
         session = self._original()
         if (
             call
