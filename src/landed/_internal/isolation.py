@@ -33,12 +33,12 @@ async def await_isolated(name: str, coroutine: Coroutine[Any, Any, R]) -> R:
     own = copy_context()
     original = own.run(_copy_decimal)
     try:
-        return await _InContext(own, coroutine)
+        return await InContext(own, coroutine)
     finally:
         _check_decimal(name, own, original)
 
 
-class _InContext(Generator[Any, Any, R]):
+class InContext(Generator[Any, Any, R]):
     """An awaitable that runs each step of a coroutine in a context.
 
     A new task would do that too, but a ``SystemExit`` in it would stop the event loop.
@@ -46,16 +46,16 @@ class _InContext(Generator[Any, Any, R]):
 
     def __init__(self, context: Context, coroutine: Coroutine[Any, Any, R]) -> None:
         self._context = context
-        self._coroutine = coroutine
+        self.coroutine = coroutine
 
     def __await__(self) -> Generator[Any, Any, R]:
         return self
 
     def send(self, value: Any) -> Any:
-        return self._context.run(self._coroutine.send, value)
+        return self._context.run(self.coroutine.send, value)
 
     def throw(self, *error: Any) -> Any:
-        return self._context.run(self._coroutine.throw, *error)
+        return self._context.run(self.coroutine.throw, *error)
 
 
 def _copy_decimal() -> decimal.Context:

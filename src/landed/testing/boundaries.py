@@ -28,6 +28,7 @@ from sqlalchemy.engine.default import DefaultDialect
 
 import landed as package
 from landed._internal.exports import exported_from
+from landed._internal.isolation import InContext
 from landed.app import Landed
 from landed.db.connection import AppConnection
 from landed.db.tables import tasks
@@ -439,6 +440,8 @@ class _CrashableAwaitable:
             if frame is not None and not frame.f_code.co_filename.startswith(_LIBRARY_PATHS):
                 line = _line_of(frame)
             awaitable = awaitable.cr_await
+            if isinstance(awaitable, InContext):
+                awaitable = awaitable.coroutine
         return line
 
 
