@@ -61,6 +61,10 @@ def move(_purse: Purse, cents: int) -> list[Moved]:
     return [Moved(cents)]
 
 
+def move_often(_purse: Purse) -> list[Moved]:
+    return [Moved(1)] * 10
+
+
 def transfer(_source: Purse, _target: Purse, cents: int) -> tuple[list[Moved], list[Moved]]:
     return [Moved(-cents)], [Moved(cents)]
 
@@ -685,9 +689,6 @@ async def test_evolve_and_a_rebuild_use_the_decimal_settings_of_the_application(
 
 @on_sqlite
 async def test_a_backlog_is_applied_in_short_transactions_on_sqlite(app_db):
-    def move_often(_purse: Purse) -> list[Moved]:
-        return [Moved(1)] * 10
-
     sessions = []
     async with Release(app_db) as release:
         release.before = lambda _event, db: sessions.append(db)

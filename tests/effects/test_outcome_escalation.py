@@ -466,7 +466,7 @@ async def test_the_command_line_accepts_a_rejection_and_confirms_a_retry(
         await shop.work()
         await command("list")
         listed = capsys.readouterr().out
-        for text in ("order/1 accept", "order/2 retry", ", in charge", "would repeat it"):
+        for text in (" accept --as-of", " retry --as-of", ", in charge", "would repeat it"):
             assert text in listed
         paths[2] = "/charges"
         assert await command("resolve", "order/2", "retry") != 0
