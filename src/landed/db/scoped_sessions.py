@@ -125,9 +125,9 @@ class CallRegistry(ScopedRegistry[Any]):
         """Raise ``MisuseError`` if a write of an atomic function's asyncio task may be about to vanish."""
         if self._call.get().find_abandoned():
             raise MisuseError(
-                "An asyncio task, as of gather or wait_for, got another session from the scopefunc, and "
+                "An asyncio task, such as one of gather or wait_for, got another session from the scopefunc, and "
                 "left a transaction open. Only what that session had committed is stored. Pass the "
-                "function's session to that task, or call remove() at its end."
+                "function's session to that task, or end that task with commit() and remove()."
             )
 
     def add_scope(self) -> None:

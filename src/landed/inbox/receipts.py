@@ -894,8 +894,8 @@ def find_first_body(db: AppConnection, receipt_id: UUID) -> StoredPayload | None
     query = select(*receipts.c["source", "event_source", "event_id", "tenant"]).where(
         receipts.c.receipt_id == receipt_id,
         receipts.c.disposition == "quarantined",
-        func.length(receipts.c.identity_digest)
-        == markers.DIGEST_BYTES,  # only a conflict's is that short
+        # Only a conflict's identity is as short as a marker's.
+        func.length(receipts.c.identity_digest) == markers.DIGEST_BYTES,
     )
     if (names := db.conn.execute(query).first()) is None:
         return None
