@@ -41,6 +41,7 @@ from landed.ops.data import retention
 from landed.ops.monitoring import metrics
 from landed.ops.triage.incidents import IncidentList
 from landed.worker.definitions.registry import Registry
+from landed.worker.store import alerts
 from landed.worker.store import tasks as task_store
 from tests.support import work_records
 from tests.support.databases import AppDb, on_postgres, on_sqlite
@@ -379,7 +380,7 @@ def _look_at_time(db):
     state_changes.find_unresolved(db.conn, limit=10)
     state_changes.find_unresolved(db.conn, limit=10, after=UUID(int=0))
     state_changes.get_unresolved_ages(db)
-    state_changes.alert_age_us(db)
+    alerts.overdue_us(db)
 
 
 def _look_at_versions(db):

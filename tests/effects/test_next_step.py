@@ -86,6 +86,8 @@ async def test_an_apis_rejection_of_an_effect_opens_an_incident_unless_a_waiting
         await asyncio.wait([call])
         await shop.retry(caller != "times out")
         assert len(app_db.incidents()) == (caller != "returns it")
+        assert (await charge.now(7)).succeeded is False
+        assert app_db.incidents() == []
 
 
 # --- Order keys

@@ -511,9 +511,7 @@ async def test_a_stored_effect_is_retried_after_final_after_has_changed(app_db):
 
 @on_sqlite
 @pytest.mark.parametrize("final_after", [None, 30])
-async def test_an_exception_before_a_request_alerts_at_once_while_the_lookup_continues(
-    app_db, final_after
-):
+async def test_an_exception_before_a_request_pages_while_the_lookup_continues(app_db, final_after):
     shop = Shop(app_db)
     settings, alerts = {}, []
     shop.landed.on_incident(lambda incident: alerts.append(incident["summary"]))
@@ -526,6 +524,7 @@ async def test_an_exception_before_a_request_alerts_at_once_while_the_lookup_con
     async with shop:
         shop.enqueue(charge, 1)
         await shop.work()
+        await shop.deliver_pages()
         assert alerts == ["raised an exception (charge, acme)"]
         await shop.retry(2)
         (incident,) = app_db.incidents()

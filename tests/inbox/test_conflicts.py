@@ -115,6 +115,7 @@ async def test_a_flood_under_one_id_pages_once_for_each_type_and_holds_up_no_key
         assert [(one["kind"], one["count"]) for one in await bank.incidents()] == [
             ("conflict", 10)
         ] * 2
+        await bank.deliver_pages()
     assert alerted_severities(caplog) == ["critical"] * 2
 
 
@@ -126,6 +127,7 @@ async def test_an_api_upgrade_is_one_warning_but_another_type_is_critical(app_db
         await bank.send("refunded", 2, id="paid", version="2")
         await bank.work()
         assert [one["count"] for one in await bank.incidents()] == [2, 1]
+        await bank.deliver_pages()
     assert sorted(alerted_severities(caplog)) == ["critical", "warning"]
 
 

@@ -67,6 +67,7 @@ async def test_undeliverable_alerts_do_not_pile_up_or_block_incoming_events(
             lambda conn, group=group: receipts.store_receipts(app_db.on(conn), group)
         )
         assert {one.disposition for one in taken} == {"quarantined"}
+    app_db.age_alerts()
     worker = landed.worker(queues=["alert", "housekeeping"])
     await worker.run_until_idle(rounds_max=5)
     assert app_db.count(receipt_rows) == app_db.count(quarantine) == events
@@ -81,12 +82,7 @@ async def test_undeliverable_alerts_do_not_pile_up_or_block_incoming_events(
 
     assert alert_age_s() < 600
 
-    an_hour_us = 3_600_000_000
-    app_db.transact(
-        lambda conn: conn.execute(
-            update(task_rows).values(created_at=task_rows.c.created_at - an_hour_us)
-        )
-    )
+    app_db.age_alerts(3600)
     assert alert_age_s() >= 3600
 
     pager.is_down = False

@@ -53,6 +53,7 @@ class Bank(SampleApp):
         await self.work()
         cards = await self.incidents()
         assert ["country" in card["error"]["text"] for card in cards] == [True] * count
+        await self.deliver_pages()
         assert {alert["kind"] for alert in self.alerts} == {card["kind"] for card in cards}
         columns = attempts.c.error, tasks.c.last_error, incidents.c.description
         outputs = {

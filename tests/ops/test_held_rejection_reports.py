@@ -27,6 +27,7 @@ async def test_a_held_404_is_reported_with_its_cause(app_db, orders):
         for order in range(orders):
             app.enqueue(buy_label, order, "lovelace")
         await app.work()
+        await app.deliver_pages()
         (card,) = await app.incidents()
         assert await count_waiting() == orders
         await app.resolve(card, "accept")

@@ -25,6 +25,7 @@ class Checkout(SampleApp):
         """Deliver an event that has no handler, and return its incident."""
         await self.deliver(type, {"id": "cs_1", "client_reference_id": subject}, f"evt_{type}")
         await self.work()
+        await self.deliver_pages()
         return next(card for card in await self.incidents() if card["subject"] == subject)
 
     async def paste(self, command):

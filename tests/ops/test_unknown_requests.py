@@ -172,12 +172,12 @@ async def test_the_command_line_resolves_one_request_and_releases_the_group(open
         assert shop.find(request_id) >= {"landed_audit_log.after"}
 
 
-async def test_a_worker_alerts_without_the_caller_and_the_path(open_shop):
+async def test_a_worker_alerts_without_the_caller_and_the_path(app_db, open_shop):
     opened, alerts = open_shop(), []
     opened.shop.landed.on_incident(alerts.append)
     async with opened as shop:
         await shop.post(SECRET)
-        await shop.landed.worker().run_until_idle()
+        await deliver_pages(app_db, shop)
         assert [one["function"] for one in alerts] == ["POST /orders/{name}"]
         assert CALLER not in str(alerts)
         assert SECRET not in str(alerts)
@@ -255,7 +255,9 @@ async def test_requests_are_grouped_by_how_far_the_route_got(open_shop, capsys):
 
 @pytest.mark.slow
 @sync_only
-async def test_a_route_that_wraps_its_errors_has_a_group_for_each_and_alerts_once(open_shop):
+async def test_a_route_that_wraps_its_errors_has_a_group_for_each_and_alerts_once(
+    app_db, open_shop
+):
     opened, alerts = open_shop(), []
     opened.shop.landed.on_incident(alerts.append)
     async with opened as shop:
@@ -271,7 +273,7 @@ async def test_a_route_that_wraps_its_errors_has_a_group_for_each_and_alerts_onc
 
         for name in ("unpaid", "1", "2"):
             await shop.post(name, "pay")
-            await shop.landed.worker().run_until_idle()
+            await deliver_pages(app_db, shop)
         groups = {group["error"]["text"]: group["count"] for group in await shop.incidents()}
         assert groups == {"HTTPException from ValueError": 1, "HTTPException from TimeoutError": 2}
         assert len(alerts) == 1
@@ -279,17 +281,17 @@ async def test_a_route_that_wraps_its_errors_has_a_group_for_each_and_alerts_onc
 
 @pytest.mark.slow
 @sync_only
-async def test_a_slow_request_does_not_silence_a_failed_one(open_shop):
+async def test_a_slow_request_does_not_silence_a_failed_one(app_db, open_shop):
     opened, alerts = open_shop(unknown_after=0), []
     opened.shop.landed.on_incident(alerts.append)
     async with opened as shop:
         may_end, shop.may_end = shop.may_end, asyncio.Event()
         slow = asyncio.create_task(shop.post("slow"))
         await shop.started.wait()
-        await shop.landed.worker().run_until_idle()
+        await deliver_pages(app_db, shop)
         may_end, shop.may_end = shop.may_end, may_end
         await shop.post("failed")
-        await shop.landed.worker().run_until_idle()
+        await deliver_pages(app_db, shop, after=3600)
         assert [alert["error"]["text"] for alert in alerts][1:] == ["RuntimeError"]
         may_end.set()
         await slow
@@ -399,3 +401,9 @@ async def test_an_application_that_uses_only_run_erases_a_caller_with_app(
     assert is_stored(empty_db)
     assert await cli(*erase, "--yes", "--app", "run_only:landed") == 0
     assert not is_stored(empty_db)
+
+
+async def deliver_pages(app_db, shop, after: int = 60) -> None:
+    await shop.landed.worker().run_until_idle()
+    app_db.age_alerts(after)
+    await shop.landed.worker(queues=["alert"]).run_until_idle()

@@ -19,7 +19,7 @@ from sqlalchemy import Connection, Engine, FromClause, Select, func, select, upd
 from landed.db.connection import AppConnection, AppContext
 from landed.db.engines import close_engine, open_engine
 from landed.db.migrations import prepare_database
-from landed.db.tables import tasks
+from landed.db.tables import alerts, tasks
 from landed.ops.monitoring import invariants
 from landed.ops.triage.incidents import IncidentList
 from tests.support import postgres
@@ -96,6 +96,16 @@ class AppDb:
         """End the delay before each retry."""
         due = update(tasks).where(tasks.c.ready_at.is_not(None)).values(ready_at=1)
         self.transact(lambda conn: conn.execute(due))
+
+    def age_alerts(self, seconds: int = 60) -> None:
+        """Let time pass for the waiting alerts, and for the hourly limit of their groups."""
+        us = seconds * 1_000_000
+        times = {name: tasks.c[name] - us for name in ("created_at", "not_before", "ready_at")}
+        for change in (
+            update(tasks).where(tasks.c.kind == "alert").values(times),
+            update(alerts).values(first_at=alerts.c.first_at - us),
+        ):
+            self.transact(lambda conn, change=change: conn.execute(change))
 
     def incidents(self) -> list[dict[str, Any]]:
         """Return the dashboard's first page of incidents, without starting an application."""

@@ -92,6 +92,11 @@ class SampleApp:
         """Run the worker until nothing is due."""
         await self.landed.worker().run_until_idle()
 
+    async def deliver_pages(self, after: int = 60) -> None:
+        """Send the pages that are due within ``after`` seconds."""
+        self.db.age_alerts(after)
+        await self.landed.worker(queues=["alert"]).run_until_idle()
+
     async def retry(self, rounds: int = 1) -> None:
         """Run the worker, skipping the delays between retries."""
         for _ in range(rounds):

@@ -108,6 +108,8 @@ async def test_a_hanging_incident_hook_is_contained(app_db, hang, caplog, monkey
 
     async with app:
         app.enqueue(fail)
+        await app.work()
+        app_db.age_alerts()
         await assert_contained(app, hang, caplog, lambda: hang.calls > min(hang.times, 2))
 
 

@@ -234,7 +234,7 @@ class StatementParts:
 
     def with_fresh_plan(self, name: str) -> ColumnElement[bool]:
         """Return a true condition that keeps PostgreSQL from caching the plan. ``name`` is a non-null parameter."""
-        return _plan_again(self[name])
+        return _plan_again(self[name]) if self.is_postgres else true()
 
     def among(self, element: ColumnElement[UUID], name: str) -> ColumnElement[bool]:
         """Return a condition that ``element`` is in the list of ids passed as parameter ``name``."""

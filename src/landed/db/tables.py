@@ -43,6 +43,7 @@ from landed.db.types import (
 )
 
 __all__ = [
+    "IS_OPEN_INCIDENT",
     "alerts",
     "attempts",
     "audit_log",
@@ -656,6 +657,8 @@ incidents: Final = Table(
 
 The state ``retrying`` means that an operator has requested a retry, which has not finished yet.
 """
+IS_OPEN_INCIDENT: Final = incidents.c.state != literal_column("'closed'")
+"""Written as in the partial indexes, because SQLite does not use them otherwise."""
 _NOT_CLOSED: Final = partial_index("state <> 'closed'")
 Index(
     PREFIX + "incidents_open", incidents.c.subject_id, incidents.c.kind, unique=True, **_NOT_CLOSED
@@ -690,6 +693,7 @@ alerts: Final = Table(
     time("last_at"),
     number("count"),
 )
+"""The groups of incidents, and their pages. See ``worker/store/alerts.py``."""
 Index(PREFIX + "alerts_oldest", alerts.c.last_at)
 
 audit_log: Final = Table(

@@ -971,7 +971,7 @@ def _report_erased_conflict(
         return
     source = arrival.verified.source
     # A decision about an earlier delivery must not cover this one.
-    closed_count = incidents.close_subjects(
+    incidents.close_subjects(
         db, [existing.receipt_id], only=CONFLICT, note="another payload has arrived"
     )
     incident = incidents.NewIncident(
@@ -982,7 +982,6 @@ def _report_erased_conflict(
         owner=arrival.owner,
         description=f"{source} repeated an event with other content",
         cause=incidents.cause_digest(CONFLICT, "erased", source),
-        is_known=closed_count > 0,
     )
     incidents.open_incident(db, incident)
 

@@ -36,7 +36,7 @@ from landed.worker.dispatch.context import WorkerContext
 from landed.worker.dispatch.dispatcher import ConditionalLoop
 from landed.worker.dispatch.stalls import excluding_from_round
 from landed.worker.execution.cron import forget_removed_schedules
-from landed.worker.store import blocking, incidents
+from landed.worker.store import alerts, blocking, incidents
 from landed.worker.store.tasks import HANDLE_QUEUE, queue_of
 
 BATCH: Final = 100
@@ -220,7 +220,7 @@ class Housekeeper(ConditionalLoop):
             saved_clock.save_clock(db)
             return (
                 list(state_changes.get_unresolved_ages(db)),
-                state_changes.alert_age_us(db),
+                alerts.overdue_us(db),
             )
 
         ages, alert_us = await worker_context.database.transact(_work)

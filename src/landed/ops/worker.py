@@ -32,6 +32,7 @@ from landed.inbox.tasks import load_events
 from landed.ops.data.retention import policy_of
 from landed.ops.housekeeping import Housekeeper
 from landed.ops.monitoring.stats import HEARTBEAT_S, Heartbeat, count_attempts
+from landed.ops.triage.paging import create_alert_publisher
 from landed.outbox.publisher import create_publishers
 from landed.worker.definitions.registry import Registry
 from landed.worker.dispatch.context import WorkerContext
@@ -149,6 +150,7 @@ def create_loops(
             rng=worker_context.rng,
             on_event=worker_context.on_event,
         ),
+        create_alert_publisher(for_tasks),
     ]
     if registry.schedules:
         loops.insert(0, Scheduler(periodic.database, registry))

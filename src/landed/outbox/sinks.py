@@ -1,4 +1,4 @@
-"""The sink interface, and the sinks for HTTP endpoints, logs and alerts."""
+"""The sink interface, and the sinks for HTTP endpoints and logs."""
 
 from __future__ import annotations
 
@@ -11,8 +11,7 @@ import json
 import logging
 import operator
 import time
-from collections import OrderedDict
-from collections.abc import Awaitable, Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from contextvars import copy_context
 from dataclasses import dataclass, replace
@@ -25,7 +24,7 @@ from urllib.parse import urlsplit
 import httpx
 
 from landed._internal.clock import Clock, SystemClock
-from landed._internal.config import prepare_error, redacted
+from landed._internal.config import redacted
 from landed._internal.durations import parse_delay, parse_duration, store_seconds
 from landed._internal.errors import ConfigurationError
 from landed._internal.fingerprint import Json, canonical_json, parse_json
@@ -413,13 +412,13 @@ class HttpSink:
         return headers
 
 
-# --- Alerts
+# --- Development mode
 
-_LOG: Final = logging.getLogger("landed.alerts")
+_LOG: Final = logging.getLogger("landed.outbox")
 
 
 class LogSink:
-    """A sink that writes to the logger ``landed.alerts``. It is the default for alerts."""
+    """A sink that writes to the logger ``landed.outbox``."""
 
     async def send(self, message: OutgoingMessage) -> SendResult:
         """Log the message as a warning."""
@@ -429,52 +428,3 @@ class LogSink:
     async def close(self) -> None:
         """Do nothing, because a logger has no connections to close."""
         return
-
-
-_REMEMBERED_MAX: Final = 10_000
-
-
-class AllSinks:
-    """A sink that sends each message to several sinks, and succeeds when all have accepted it.
-
-    This process remembers which sinks have accepted a message, so that an outage of one does not
-    cause duplicates at the others.
-    """
-
-    def __init__(self, sinks: Sequence[AsyncSink]) -> None:
-        self._sinks = tuple(sinks)
-        self._proofs: OrderedDict[tuple[str, int], dict[str, Json] | None] = OrderedDict()
-
-    async def send(self, message: OutgoingMessage) -> SendResult:
-        """Send a message to every destination that has not accepted it in an earlier attempt."""
-        results = await asyncio.gather(
-            *(self._send_to(message, index, sink) for index, sink in enumerate(self._sinks))
-        )
-        proofs: list[Json] = []
-        for result in results:
-            if not isinstance(result, Delivered):
-                # A permanent failure of one sink must not stop the alerts to the others.
-                return result if result.kind == "failed" else NotDelivered(result.error)
-            proofs.append(result.proof)
-        for index in range(len(self._sinks)):
-            self._proofs.pop((message.message_id, index), None)
-        return Delivered({"sinks": proofs})
-
-    async def close(self) -> None:
-        """Close the connections of every destination to which messages are forwarded."""
-        for sink in self._sinks:
-            await sink.close()
-
-    async def _send_to(self, message: OutgoingMessage, index: int, sink: AsyncSink) -> SendResult:
-        delivery = (message.message_id, index)
-        if delivery in self._proofs:
-            return Delivered(self._proofs[delivery])
-        try:
-            result = await sink.send(message)
-        except Exception as e:  # noqa: BLE001  # must not affect the other sinks
-            return NotDelivered(prepare_error(e))
-        if isinstance(result, Delivered):
-            self._proofs[delivery] = result.proof
-            while len(self._proofs) > _REMEMBERED_MAX:
-                self._proofs.popitem(last=False)
-        return result

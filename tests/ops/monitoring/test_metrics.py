@@ -118,7 +118,7 @@ async def test_every_prometheus_metric_has_the_expected_value_after_sample_reque
                 tables.projection_cursors.c.behind_since,
                 tables.tasks.c.ready_at,
                 tables.effects.c.key_known_since,
-                tables.tasks.c.created_at,
+                tables.tasks.c.not_before,
             ):
                 conn.execute(update(column.table).values({column: column - 500_000_000}))
         await shop.landed.close()

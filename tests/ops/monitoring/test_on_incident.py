@@ -1,20 +1,23 @@
-"""How often `on_incident` is called."""
+"""No page is lost. `test_paging_rule.py` tests when pages come."""
+
+import asyncio
 
 import pytest
-from sqlalchemy import create_engine
+from sqlalchemy import create_engine, text
 from sqlalchemy.orm import Session, sessionmaker
 from sqlalchemy.pool import NullPool
 
 from landed import Landed, ReceivedEvent
 from tests.support.databases import APP_NAME
-from tests.support.sample_app import SampleApp
+from tests.support.sample_app import SampleApp, until
 
 
 class BrokenShop:
     """An application whose only job always fails."""
 
-    def __init__(self, url) -> None:
-        self.sessions = sessionmaker(create_engine(url, poolclass=NullPool))
+    def __init__(self, app_db) -> None:
+        self.db = app_db
+        self.sessions = sessionmaker(create_engine(app_db.url, poolclass=NullPool))
         self.landed = Landed(APP_NAME, self.sessions)
         self.pages = []
         self.landed.on_incident(self.pages.append)
@@ -35,15 +38,17 @@ class BrokenShop:
         with self.sessions.begin() as db:
             assert all(self.pack.cancel(db, order) for order in orders)
 
-    async def deliver_pages(self) -> list[int]:
+    async def deliver_pages(self, after: int = 60) -> list[int]:
         """Return the number of failed jobs in each page so far."""
+        if after:
+            self.db.age_alerts(after)
         await self.landed.worker(queues=["alert"]).run_until_idle()
         return [page["count"] for page in self.pages]
 
 
 @pytest.fixture
 def shop(app_db):
-    return BrokenShop(app_db.url)
+    return BrokenShop(app_db)
 
 
 @pytest.mark.slow
@@ -52,7 +57,8 @@ async def test_a_bug_pages_once_and_again_if_it_returns(shop):
     assert await shop.deliver_pages() == [12]
     shop.cancel(range(12))
     await shop.fail(range(12, 20))
-    assert await shop.deliver_pages() == [12, 8]
+    assert await shop.deliver_pages() == [12]
+    assert await shop.deliver_pages(after=3600) == [12, 8]
     await shop.landed.close()
 
 
@@ -77,5 +83,54 @@ async def test_a_broken_handler_pages_once_for_all_its_event_types(app_db):
         await app.deliver("created", {}, "e1")
         await app.deliver("updated", {}, "e2")
         await app.landed.worker(queues=["handle"]).run_until_idle()
-        await app.landed.worker(queues=["alert"]).run_until_idle()
+        await app.deliver_pages()
     assert [(page["function"], page["count"]) for page in pages] == [("stripe.changed", 2)]
+
+
+async def test_an_incident_that_opens_during_the_hooks_call_gets_the_next_page(shop):
+    is_called, may_return = asyncio.Event(), asyncio.Event()
+
+    @shop.landed.on_incident
+    async def wait(incident: dict) -> None:
+        is_called.set()
+        await may_return.wait()
+
+    await shop.fail([1])
+    delivery = asyncio.create_task(shop.deliver_pages())
+    await is_called.wait()
+    await asyncio.to_thread(shop.cancel, [1])
+    await shop.fail([2, 3])
+    may_return.set()
+    assert await delivery == [1]
+    assert await shop.deliver_pages(after=3600) == [1, 2]
+    await shop.landed.close()
+
+
+HOLD_COMMITS = """
+CREATE FUNCTION hold() RETURNS trigger LANGUAGE plpgsql AS
+$$ BEGIN SET LOCAL lock_timeout = 0; PERFORM pg_advisory_xact_lock(7); RETURN NULL; END $$;
+CREATE CONSTRAINT TRIGGER hold AFTER INSERT ON landed.landed_incidents INITIALLY DEFERRED
+FOR EACH ROW EXECUTE FUNCTION hold();
+SELECT pg_advisory_lock(7)
+"""
+WAITING = text(
+    "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'"
+)
+
+
+@pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
+async def test_an_incident_that_commits_while_its_alert_is_examined_is_paged(app_db, shop):
+    """The group looks closed, and the uncommitted incident relies on the alert that is waiting."""
+    await shop.fail([1])
+    shop.cancel([1])
+    app_db.age_alerts()
+    engine = create_engine(app_db.url, isolation_level="AUTOCOMMIT", poolclass=NullPool)
+    with engine.connect() as conn:
+        conn.exec_driver_sql(HOLD_COMMITS)
+        failure = asyncio.create_task(shop.fail([2]))
+        await until(lambda: conn.scalar(WAITING) == 1)
+        delivery = asyncio.create_task(shop.deliver_pages(after=0))
+        await until(lambda: conn.scalar(WAITING) == 2 or delivery.done())
+    await asyncio.gather(failure, delivery)
+    assert await shop.deliver_pages() == [1]
+    await shop.landed.close()

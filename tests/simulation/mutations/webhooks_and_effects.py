@@ -49,8 +49,8 @@ from landed.worker.dispatch.loops import Grace
 from landed.worker.execution import non_atomic_caller, runner
 from landed.worker.execution.failures import FailureRecorder
 from landed.worker.execution.non_atomic_caller import NonAtomicCaller
+from landed.worker.store import alerts, incidents, tasks
 from landed.worker.store import claims as queue
-from landed.worker.store import incidents, tasks
 from landed.worker.transaction import sessions
 from tests.simulation.mutations.mutation import ApplyMutation, Mutation, Swap, mutation
 from tests.simulation.mutations.simulations import SHOP
@@ -446,7 +446,7 @@ def doctor_ignores_the_release(swap: Swap) -> None:
 
 @_rule("Housekeeping does not fail", "it divides by zero", "no_internal_error")
 def housekeeping_fails(swap: Swap) -> None:
-    swap(state_changes, "alert_age_us", lambda db: 1 // 0)
+    swap(alerts, "overdue_us", lambda db: 1 // 0)
 
 
 # --- Transactions and keys
@@ -666,7 +666,7 @@ def hook_is_not_isolated(swap: Swap) -> None:
 
 @_rule("A cause pages once", "each of its failures pages", "bug_needs_one_action")
 def every_failure_pages(swap: Swap) -> None:
-    swap(incidents, "_was_open", lambda *args: False)
+    swap(alerts.Alert, "group", property(lambda alert: alert.subject))
 
 
 _CONFLICT: Final = "conflict_is_its_own_event"

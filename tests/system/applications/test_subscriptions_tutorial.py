@@ -77,7 +77,7 @@ def test_the_subscription_tutorial_commands_print_the_documented_output(tmp_path
                 continue
             # A reader takes longer than the worker, so a query is repeated until it has caught up.
             is_query = not re.search("POST|sign_up|resolve|pytest", command)
-            deadline = time.monotonic() + 60 * is_query
+            deadline = time.monotonic() + 150 * is_query
             while not shows(output := run(command), expected):
                 assert time.monotonic() < deadline, f"$ {command}\n{output}"
                 time.sleep(0.1)

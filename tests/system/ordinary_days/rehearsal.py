@@ -89,6 +89,8 @@ def repair_broken_functions(day: Day) -> list[str]:
     """Act as an operator who looks nothing up, and runs "Retry all" once for each broken function."""
     unrepaired = {bug.function for bug in day.bugs}
     repairs = []
+    if unrepaired:
+        wait_for("the bad release to page someone", lambda: day.deployment.providers.pages)
     for incident in day.deployment.read_dashboard()["incidents"]:
         retry = next((item for item in incident["actions"] if item["action"] == "retry"), None)
         if retry is None or incident["function"] not in unrepaired:

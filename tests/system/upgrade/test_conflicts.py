@@ -22,7 +22,7 @@ class Release:
     path: Path
     url: str
 
-    def _run(self, *arguments: str, check: bool = True) -> str:
+    def run(self, *arguments: str, check: bool = True) -> str:
         return subprocess.run(
             [sys.executable, "-m", *arguments],
             env=os.environ | {"PYTHONPATH": str(self.path), "BANK_URL": self.url},
@@ -35,12 +35,12 @@ class Release:
 
     def deliver(self, *events: str) -> list[str]:
         """Deliver events, and return those that are handled then."""
-        return sorted(self._run("bank", *events).split())
+        return sorted(self.run("bank", *events).split())
 
     def incidents(self, *words: str):
         options = "--app", "bank:landed", "--json"
         return json.loads(
-            self._run("landed", "incidents", *words, *options, check="resolve" in words)
+            self.run("landed", "incidents", *words, *options, check="resolve" in words)
         )
 
     def resolve_all(self, resolution: str) -> int:

@@ -238,6 +238,7 @@ def _schedule(db: AppConnection, effect: EffectView, *, is_manual: bool, cause: 
             severity="warning",
             description=f"{effect.api}: it may repeat an effect from before a restore or failover",
             cause=cause,
+            scope=effect.api,
         )
         incidents.open_incident(db, incident)
         # The retry of a rejected effect has taken over that effect's incident.

@@ -82,7 +82,7 @@ POLICIES: Final[Mapping[str, str]] = {
     "finished_tasks": f"{_FINISHED}; leaves a marker if it has a key or a handler enqueued it",
     "tasks": "deleted when its work finishes",
     "incidents": "deleted with its subject, once it has been closed for the retention period",
-    "alerts": "deleted when the retention period has passed since it last fired",
+    "alerts": "deleted when the retention period has passed since it last changed",
     "markers": "permanent; one row per deleted event, effect or job",
     "idempotency_keys": "reduced to a marker after response_ttl, unless unknown; one row per request",
     "order_heads": _ORDERING,

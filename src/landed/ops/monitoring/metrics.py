@@ -30,7 +30,7 @@ from landed.ops.triage.incidents import IncidentList
 from landed.worker.definitions.registry import Registry
 from landed.worker.dispatch import restore_detection
 from landed.worker.runtime import Runtime
-from landed.worker.store import broker_status, counters, projection_cursors, tasks
+from landed.worker.store import alerts, broker_status, counters, projection_cursors, tasks
 from landed.worker.store.incidents import OUTAGE_S, is_open
 
 if TYPE_CHECKING:
@@ -145,7 +145,7 @@ RESTORED: Final = _gauge(
 )
 ALERT_AGE: Final = _gauge(
     "landed_undelivered_alert_oldest_seconds",
-    "The age of the oldest alert that an on_incident function has not accepted yet, or 0.",
+    "How long the oldest alert that an on_incident function has not accepted has been due, or 0.",
 )
 BROKER_DOWN: Final = _gauge(
     "landed_broker_down",
@@ -200,7 +200,7 @@ def _read_snapshot(db: AppConnection) -> _MetricsSnapshot:
         is_open(
             db.conn, kind=restore_detection.DATABASE_RESTORED, subject_id=restore_detection.SUBJECT
         ),
-        state_changes.alert_age_us(db) / _US,
+        alerts.overdue_us(db) / _US,
         broker_status.read_health(db),
         projection_cursors.load_cursors(db),
     )

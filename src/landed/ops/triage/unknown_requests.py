@@ -9,19 +9,18 @@ from __future__ import annotations
 
 import logging
 import re
-from collections import defaultdict
 from collections.abc import Collection, Sequence
 from functools import partial
 from typing import Any, Final, NamedTuple
 from weakref import WeakKeyDictionary
 
-from sqlalchemy import ColumnElement, Connection, Engine, Row, func, select
+from sqlalchemy import Connection, Engine, Row, func, select
 
 from landed._internal.errors import StorageError
 from landed.db import key_values, migrations, saved_clock
-from landed.db.connection import AppConnection, is_postgres
+from landed.db.connection import AppConnection
 from landed.db.database import Database
-from landed.db.statements import as_bound, exists_by_index, select_page, sql_literals
+from landed.db.statements import select_page, sql_literals
 from landed.db.tables import incidents
 from landed.idempotency.records import is_unresolved
 from landed.idempotency.tables import TABLES, keys
@@ -37,7 +36,6 @@ REQUEST: Final = "request"
 """The kind of the subject, whose id is the ``request_id`` in the client's error."""
 _NAME: Final = re.compile(rf"(?:{REQUEST}/(?=.{{12}}$)|(?:{REQUEST}/)?(?=.{{64}}$))([0-9a-f]+)")
 _COLUMNS: Final = [column for column in keys.columns if column is not keys.c.outcome]
-_ALERT_AGAIN_US: Final = 3_600_000_000
 _BATCH: Final = 200
 _COMPARED_MAX: Final = 2_000
 """The rest is left to the next sweep, so that a page still loads after a flood of errors."""
@@ -175,22 +173,13 @@ def _compare(conn: Connection, ids: Sequence[str]) -> dict[str, bool]:
     return {id: id in reported for id in ids if reported.get(id) != unresolved.get(id)}
 
 
-def _id_of_key(conn: Connection) -> ColumnElement[str]:
-    if is_postgres(conn.dialect):
-        return func.pg_catalog.encode(keys.c.key_digest, "hex")
-    return func.lower(func.hex(keys.c.key_digest))
-
-
 def _apply_changes(db: AppConnection, ids: Sequence[str]) -> int:
     changed = _compare(db.conn, ids)
     ended = [id for id, is_reported in changed.items() if is_reported]
-    failures = _find_reported_failures(db)
     close_subjects(db, ended, only=KIND, note="the request has ended")
     # Only a worker sends alerts. Without one, an alert would wait, and be reported as overdue work.
     has_worker = key_values.read(db.conn, saved_clock.NEWEST) is not None
     for id, row in sorted(load(db.conn, changed).items(), key=lambda item: item[1].recorded_at):
-        # One outage raises several kinds of error, which should alert once together.
-        has_other_group = bool(failures[row.route] - {row.cause})
         incident = NewIncident(
             kind=KIND,
             subject_kind=REQUEST,
@@ -198,25 +187,8 @@ def _apply_changes(db: AppConnection, ids: Sequence[str]) -> int:
             severity="critical",
             description=row.route,
             cause=row.cause,
-            is_known=not has_worker or has_other_group,
+            scope=row.route,
+            is_known=not has_worker,
         )
         open_incident(db, incident)
-        if row.token is None:
-            failures[row.route].add(row.cause)
     return len(changed)
-
-
-def _find_reported_failures(db: AppConnection) -> defaultdict[str, set[str]]:
-    """Return the causes of the recent open incidents, by route.
-
-    A request that may still be running does not count, because its incident can close by itself.
-    """
-    is_reported = exists_by_index(_IS_REPORTED, incidents.c.subject_id == _id_of_key(db.conn))
-    is_recent = keys.c.unknown_at > as_bound(db.now) - _ALERT_AGAIN_US
-    query = select(keys.c.route, keys.c.cause, keys.c.token.is_(None) & is_reported)
-    query = query.where(is_unresolved(db.conn), is_recent).order_by(keys.c.unknown_at.desc())
-    failures = defaultdict(set)
-    for route, cause, has_failed in db.conn.execute(query.limit(_COMPARED_MAX)):
-        if has_failed:
-            failures[route].add(cause)
-    return failures

@@ -259,8 +259,8 @@ class Registry:
     names: dict[str, tuple[str, ...]] = field(default_factory=dict)
     """All names of each job and effect, oldest first, by the name under which its work is stored."""
     destinations: dict[str, OutboxDestination] = field(default_factory=dict)
-    alert_sinks: list[object] = field(default_factory=list)
-    """The sinks that receive alerts. Without any, alerts are logged."""
+    incident_hooks: list[object] = field(default_factory=list)
+    """The ``on_incident`` functions. Without any, pages are logged."""
     around_hooks: list[AroundHook] = field(default_factory=list)
     """Outermost first."""
     thread_context: Callable[[], AbstractContextManager[object]] = nullcontext

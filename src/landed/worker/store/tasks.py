@@ -29,7 +29,6 @@ from sqlalchemy import (
     literal_column,
     null,
     select,
-    true,
     union_all,
     update,
 )
@@ -448,7 +447,7 @@ def _build_last_idle(idle_limit: str, parts: StatementParts) -> Select[*tuple[An
         select(tasks.c.key, tasks.c.not_before > parts.now + parts["after_us"])
         .add_columns(literal_column(idle_limit, TEXT))
         .where(tasks.c.task_id == last.scalar_subquery(), _IS_QUEUED, tasks.c.lease_token.is_(None))
-        .where(parts.with_fresh_plan("key") if parts.is_postgres else true())
+        .where(parts.with_fresh_plan("key"))
         .with_for_update(skip_locked=True, of=tasks)
     )
 

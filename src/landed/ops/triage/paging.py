@@ -1,0 +1,124 @@
+"""Delivers pages to the application's ``on_incident`` functions. ``worker/store/alerts.py`` decides when."""
+
+from __future__ import annotations
+
+import asyncio
+import copy
+import inspect
+import logging
+import sys
+from collections.abc import Callable
+from functools import partial
+from typing import Any, Final, cast
+
+import msgspec
+
+from landed._internal.config import prepare_error
+from landed.db.connection import AppConnection
+from landed.db.database import Database
+from landed.ops.triage import unknown_requests
+from landed.ops.triage.incidents import IncidentList, Json
+from landed.outbox.publisher import Publisher
+from landed.outbox.sinks import Delivered, NotDelivered, OutgoingMessage, SendResult
+from landed.worker.definitions.signatures import FunctionLimits
+from landed.worker.dispatch.context import WorkerContext
+from landed.worker.dispatch.overdue import OverdueThreads
+from landed.worker.runtime import Runtime
+from landed.worker.store import alerts
+
+_LOG: Final = logging.getLogger("landed.alerts")
+
+
+def create_alert_publisher(context: WorkerContext) -> Publisher:
+    """Build the worker loop of the queue ``alert``. It retries a page for as long as its group is open."""
+    hooks = cast("list[IncidentHook]", context.registry.incident_hooks)
+    return Publisher(
+        context.database,
+        queue=alerts.QUEUE,
+        sink=_PageSink(context.database, hooks),
+        owner=context.worker,
+        rng=context.rng,
+        on_event=context.on_event,
+        limits=FunctionLimits(retries=sys.maxsize),
+    )
+
+
+class IncidentHook:
+    """One ``on_incident`` function."""
+
+    def __init__(self, runtime: Runtime, function: Callable[[Json], Any]) -> None:
+        self.name = getattr(function, "__name__", "")
+        self._runtime = runtime
+        self._function = function
+        self._threads = OverdueThreads()
+
+    async def call(self, incident: Json, page_id: int) -> None:
+        """Call the function, on a thread if it is a ``def``."""
+        if inspect.iscoroutinefunction(self._function):
+            returned = self._function(incident)
+        else:
+            call = partial(self._runtime.call_in_context, "on_incident", self._function, incident)
+            returned = await self._threads.call("on_incident", page_id, call)
+        if inspect.isawaitable(returned):  # also an `async def` under a synchronous decorator
+            await self._runtime.await_in_context("on_incident", returned)
+
+
+class _PageSink:
+    def __init__(self, database: Database, hooks: list[IncidentHook]) -> None:
+        self._database = database
+        self._hooks = {f"{index}.{hook.name}": hook for index, hook in enumerate(hooks)}
+
+    async def send(self, message: OutgoingMessage) -> SendResult:
+        alert = msgspec.json.decode(message.data, type=alerts.Alert)
+        start = partial(alerts.start_page, alert=alert, task_key=message.message_id)
+        page = await self._database.transact(start)
+        if page is None:
+            return Delivered({})
+        if not self._hooks:
+            fields = {name: getattr(alert, name) for name in ("kind", "severity", "owner")}
+            fields |= {"cause": page.incident_ids[0], "others": len(page.incident_ids) - 1}
+            _LOG.warning("%s %s", alert.kind, msgspec.json.encode(fields).decode())
+            return Delivered({"log": _LOG.name})
+        incident = await self._database.read(partial(_describe, page=page))
+        if incident is None:
+            return NotDelivered("its newest incident has just closed")
+        names = [name for name in self._hooks if name not in page.accepted_by]
+        results = await asyncio.gather(*(self._call(name, page, incident) for name in names))
+        return next(filter(None, results), Delivered({}))
+
+    async def _call(self, name: str, page: alerts.Page, incident: Json) -> NotDelivered | None:
+        try:
+            await self._hooks[name].call(copy.deepcopy(incident), page.id)
+            await self._database.transact(partial(alerts.record_accepted, page=page, hook=name))
+        except Exception as e:  # noqa: BLE001  # it must not affect the other hooks
+            error = prepare_error(e)
+            _LOG.warning(
+                "A page has failed, and will be retried: %s", error
+            )  # it opens no incident
+            return NotDelivered(error)
+        return None
+
+    async def close(self) -> None:
+        pass
+
+
+def _describe(db: AppConnection, page: alerts.Page) -> Json | None:
+    """Return a page's newest incident as a hook receives it, or ``None`` if that has closed."""
+    newest, *others = page.incident_ids
+    incident_list = IncidentList(db)
+    entry = incident_list.get_open(newest)
+    if entry is None:
+        return None
+    if entry["kind"] == unknown_requests.KIND:  # a caller may be personal data
+        entry["details"] = []
+    elif entry["count"] > 1:
+        entry = incident_list.with_details(entry)
+    # A pager shows no card.
+    status = entry["status_code"] and f"status {entry['status_code']}"
+    if names := [name for name in (entry["function"], entry["provider"], status) if name]:
+        entry["summary"] += f" ({', '.join(names)})"
+    if others:
+        noun = "incident is" if len(others) == 1 else "incidents are"
+        entry["summary"] += f", and {len(others):,} related {noun} open"
+    # A timeline's tracebacks may quote a payload, so viewing it is audited.
+    return {**entry, "timeline": None, "others": len(others)}

@@ -1,0 +1,196 @@
+"""Incidents open, join and close at random, and the calls of `on_incident` follow the documented rule.
+
+The oracle knows only the rule, the dashboard's list of incidents, and the calls.
+"""
+
+import asyncio
+import math
+import random
+from collections import Counter, defaultdict
+from contextlib import asynccontextmanager
+from dataclasses import dataclass, field
+from itertools import count
+
+import httpx
+import pytest
+from sqlalchemy.orm import Session
+
+from landed import Api
+from landed.testing import harness
+from tests.support.sample_app import SampleApp
+
+MINUTE, HOUR = 60, 3600
+PRECISION_S = 0.5
+"""The harness's clock moves slightly whenever it is read."""
+WAITS_S = (1, 20, 58, 62, 62, 900, HOUR - 62, HOUR - 2, HOUR + 2, 4 * HOUR - 2, 4 * HOUR + 2)
+
+
+def group_of(incident: dict) -> tuple[str, str]:
+    return incident["kind"], incident["provider"] or incident["id"]
+
+
+@dataclass
+class Group:
+    sizes: dict[str, int] = field(default_factory=dict)
+    """The open incidents, oldest first."""
+    paged_at: float = -math.inf
+    allowed_at: float = math.inf
+    required_at: float = math.inf
+
+    def observe(self, sizes: dict[str, int], now: float) -> None:
+        for id, size in sizes.items():
+            if size > self.sizes.get(id, 0):
+                due = now + (4 * HOUR if id in self.sizes else MINUTE)
+                self.allowed_at = min(self.allowed_at, due)
+                self.required_at = min(self.required_at, due)
+        self.sizes = {id: sizes[id] for id in self.sizes | sizes if id in sizes}
+        if not sizes:
+            self.required_at = math.inf
+
+    def check_page(self, page: dict, now: float) -> None:
+        assert now + PRECISION_S >= self.paged_at + HOUR, "two pages within an hour"
+        assert now + PRECISION_S >= self.allowed_at, "a page came early, or without new work"
+        *others, newest = self.sizes.items()
+        assert (page["id"], page["count"], page["others"]) == (*newest, len(others))
+        self.paged_at, self.allowed_at, self.required_at = now, math.inf, math.inf
+
+    def check_silence(self, now: float) -> None:
+        assert now - PRECISION_S < max(self.required_at, self.paged_at + HOUR), "a page is missing"
+
+
+class Shop:
+    """Two providers and two jobs, which fail as their argument says."""
+
+    def __init__(self, app_db) -> None:
+        self.app = SampleApp(app_db)
+        self.landed = landed = self.app.landed
+        self.pages: list[dict] = []
+        self.numbers = count()
+        landed.on_incident(self.pages.append)
+
+        def call(api, n: int, status: int):
+            return api.post(f"/{status}")
+
+        def work(db: Session, n: int, status: int) -> None:
+            raise KeyError(status)
+
+        bank, carrier = Api("bank", "https://bank.example"), Api("carrier", "https://c.example")
+        apis = {"pay": bank, "refund": bank, "ship": carrier}
+        self.effects = [landed.effect(api, key="{n}", name=n)(call) for n, api in apis.items()]
+        self.jobs = [landed.job(key="{n}", name=n, retries=0)(work) for n in ("pack", "bill")]
+
+    @asynccontextmanager
+    async def running(self):
+        engine = self.app.sessions.kw["bind"]
+        with engine.connect() as conn, conn.begin():
+            async with harness(self.landed, conn) as self.harness:
+                for effect in self.effects:
+                    self.harness.respond(effect, lambda r: httpx.Response(int(r.url.path[1:])))
+                yield self
+        engine.dispose()
+
+    async def fail(self, function, status: int = 404) -> None:
+        self.app.enqueue(function, next(self.numbers), status)
+        try:
+            await self.harness.settle()
+        except KeyError:
+            await self.harness.settle()
+
+    async def close(self, incident: dict) -> None:
+        option = incident["actions"][-1]
+        body = {"action": option["action"], "reason": "checked"}
+        if option.get("needs_approver"):
+            body["approver"] = "bob"
+        body |= {name: incident[name] for name in ("version", "count")}
+        response = await self.app.http("POST", f"/api/incidents/{incident['id']}", json=body)
+        assert response.is_success, response.text
+
+    async def deliver(self, after: float = 0) -> None:
+        """Let time pass, and then send the due pages from a new worker."""
+        await self.harness.settle(after=after)
+        await self.landed.worker(queues=["alert"], concurrency=1).run_until_idle()
+
+
+@pytest.mark.parametrize(
+    "seed",
+    [
+        *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(2)),
+        *(pytest.param(seed, marks=pytest.mark.long) for seed in range(2, 40)),
+    ],
+)
+async def test_each_group_pages_as_early_as_the_rule_requires_and_no_more_often(app_db, seed):
+    rng, shop = random.Random(seed), Shop(app_db)
+    groups: defaultdict[tuple[str, str], Group] = defaultdict(Group)
+    has_broken_hook = seed % 2
+    if has_broken_hook:
+        shop.landed.on_incident(lambda _: 1 / 0)
+    functions = [*shop.effects[:2], rng.choice([shop.effects[2], *shop.jobs])]
+    paged: Counter[tuple[str, str]] = Counter()
+    incidents: list[dict] = []
+    async with shop.running():
+        for _ in range(80):
+            step = rng.choices(["fail", "close", "wait"], [4, 2, 5])[0]
+            await shop.harness.settle(after=rng.choice(WAITS_S) if step == "wait" else 1)
+            if step == "fail":
+                await shop.fail(rng.choice(functions), rng.choice([404, 404, 400, 504]))
+            elif step == "close" and incidents:
+                await shop.close(rng.choice(incidents))
+            now, incidents = shop.harness.now.timestamp(), await shop.app.incidents()
+            for key in {*groups, *map(group_of, incidents)}:
+                sizes = {one["id"]: one["count"] for one in incidents if group_of(one) == key}
+                groups[key].observe(sizes, now)
+            if rng.random() < 0.2:  # no worker is running
+                continue
+            await shop.deliver()
+            while shop.pages:
+                page = shop.pages.pop()
+                groups[group_of(page)].check_page(page, now)
+                paged[group_of(page)] += 1
+            for group in groups.values():
+                group.check_silence(now)
+    assert max(paged.values()) > 1
+
+
+@pytest.mark.slow
+async def test_a_page_outlasts_any_failure_of_its_hook_and_its_hour_starts_at_the_success(app_db):
+    shop, calls = Shop(app_db), []
+
+    @shop.landed.on_incident
+    def page(incident: dict) -> None:
+        calls.append(incident["function"])
+        if len(calls) <= 45:
+            raise ConnectionError("the pager is down")
+
+    async with shop.running():
+        await shop.fail(shop.effects[0])
+        for _ in range(47):
+            if len(calls) <= 45:
+                await shop.deliver(after=HOUR)
+        assert (len(calls), len(shop.pages)) == (46, 1)
+        await shop.fail(shop.effects[1])
+        await shop.deliver(after=HOUR - 5)
+        assert calls[46:] == []
+        await shop.deliver(after=10)
+        assert calls[46:] == ["refund"]
+
+
+async def test_a_new_incident_is_logged_at_once_and_its_waiting_alert_is_not_overdue(
+    app_db, caplog
+):
+    shop = Shop(app_db)
+    async with shop.running():
+        await shop.fail(shop.effects[0])
+        assert "its page follows within 60 s" in caplog.text
+        await shop.deliver(after=61)
+        await shop.fail(shop.effects[1])
+        await shop.deliver(after=HOUR - 5)
+        metrics = await asyncio.to_thread(lambda: list(shop.landed.metrics_collector().collect()))
+        names = "landed_undelivered_alert", "landed_queue_depth", "landed_queue_oldest_due"
+        samples = [one for metric in metrics for one in metric.samples]
+        assert {one.value for one in samples if one.name.startswith(names)} == {0}
+        assert [one["function"] for one in await shop.app.incidents()] == ["pay", "refund"]
+        await shop.deliver(after=10)
+    assert [page["summary"] for page in shop.pages] == [
+        "was rejected (pay, bank, status 404)",
+        "was rejected (refund, bank, status 404), and 1 related incident is open",
+    ]
