@@ -22,7 +22,7 @@ from tests.support.sample_app import SampleApp
 MINUTE, HOUR = 60, 3600
 PRECISION_S = 0.5
 """The harness's clock moves slightly whenever it is read."""
-WAITS_S = (1, 20, 58, 62, 62, 900, HOUR - 62, HOUR - 2, HOUR + 2, 4 * HOUR - 2, 4 * HOUR + 2)
+WAITS_S = (20, 58, *[62] * 7, 900, HOUR - 62, HOUR + 2, HOUR + 2, 4 * HOUR - 2, 4 * HOUR + 2)
 
 
 def group_of(incident: dict) -> tuple[str, str]:
@@ -124,15 +124,15 @@ async def test_each_group_pages_as_early_as_the_rule_requires_and_no_more_often(
     has_broken_hook = seed % 2
     if has_broken_hook:
         shop.landed.on_incident(lambda _: 1 / 0)
-    functions = [*shop.effects[:2], rng.choice([shop.effects[2], *shop.jobs])]
+    functions = [shop.effects[0], *shop.effects[:2], rng.choice([shop.effects[2], *shop.jobs])]
     paged: Counter[tuple[str, str]] = Counter()
     incidents: list[dict] = []
     async with shop.running():
-        for _ in range(80):
+        for _ in range(130):
             step = rng.choices(["fail", "close", "wait"], [4, 2, 5])[0]
             await shop.harness.settle(after=rng.choice(WAITS_S) if step == "wait" else 1)
             if step == "fail":
-                await shop.fail(rng.choice(functions), rng.choice([404, 404, 400, 504]))
+                await shop.fail(rng.choice(functions), rng.choice([404, 404, 404, 400, 504]))
             elif step == "close" and incidents:
                 await shop.close(rng.choice(incidents))
             now, incidents = shop.harness.now.timestamp(), await shop.app.incidents()
