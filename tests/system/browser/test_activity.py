@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from contextlib import contextmanager
 from urllib.parse import urlencode
 
 import pytest
@@ -89,6 +90,92 @@ def test_the_activity_list_refreshes_itself_and_a_job_can_be_retried_by_keyboard
     expect(page.get_by_role("dialog")).to_contain_text("1 of 1 item queued for a retry")
     page.keyboard.press("Escape")
     expect(rows(page, "Succeeded")).to_be_visible()
+
+
+@contextmanager
+def late_close_event(page: Page) -> Iterator[None]:
+    """Deliver a dialog's close event after the block, as a busy browser does."""
+    page.evaluate("""() => { window.closing = new Promise(resolve => addEventListener("close", event => {
+        event.stopPropagation();
+        resolve(event.target);
+    }, {capture: true, once: true})); }""")
+    yield
+    page.evaluate("closing.then(dialog => dialog.dispatchEvent(new Event('close')))")
+
+
+@pytest.mark.slow
+def test_closing_an_item_does_not_undo_the_next_keys(shop: Bookshop, visit: Visit) -> None:
+    shop.schedule_reviews("22")
+    page = visit(f"{shop.url}activity?key=order/22")
+    link = rows(page).get_by_role("link")
+    link.press("Enter")
+    expect(page.get_by_role("dialog")).to_be_visible()
+    with late_close_event(page):
+        page.keyboard.press("Escape")
+        expect(link).to_be_focused()
+        fragment = page.evaluate("location.hash")
+        page.keyboard.press("Shift+Tab")
+    page.keyboard.press("Space")
+    assert page.get_by_label("Select order/22").is_checked()
+    assert fragment == "", "removing it later would close the item that the user opens next"
+
+
+def stop_time(page: Page, control: Locator) -> None:
+    """Reload the page, and stop its clock just before its first refresh."""
+    page.clock.install(time=0)
+    page.clock.pause_at(3600)
+    page.reload()
+    expect(control).to_be_visible()
+    page.clock.run_for(4_950)
+
+
+def refresh(page: Page) -> None:
+    """Skip to the next refresh, and wait until the page has its data."""
+    page.evaluate("""() => { window.received = new Promise(resolve => {
+        const parse = Response.prototype.json;
+        Response.prototype.json = function () { return parse.call(this).finally(resolve); };
+    }); }""")
+    page.clock.run_for(100)
+    page.evaluate("received")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("device", ["keyboard", "mouse"])
+def test_a_refresh_does_not_swallow_a_click(shop: Bookshop, visit: Visit, device: str) -> None:
+    shop.schedule_reviews("23")
+    page = visit(f"{shop.url}activity?key=order/23")
+    box = page.get_by_label("Select order/23")
+    stop_time(page, box)
+    box.focus()
+    box.hover()
+    page.keyboard.down("Space") if device == "keyboard" else page.mouse.down()
+    refresh(page)
+    page.keyboard.up("Space") if device == "keyboard" else page.mouse.up()
+    assert box.is_checked()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("path", "role", "name"),
+    [
+        ("activity?key=order/24", "link", "order/24"),
+        ("workers", "button", "Pause function create_invoice"),
+        ("workers", "button", "Cancel waiting work of create_invoice"),
+    ],
+)
+def test_a_dialog_returns_the_focus_to_a_control_that_a_refresh_has_replaced(
+    shop: Bookshop, visit: Visit, path: str, role: str, name: str
+) -> None:
+    shop.schedule_reviews("24")
+    page = visit(shop.url + path)
+    control = page.get_by_role(role, name=name, exact=True)
+    stop_time(page, control)
+    control.press("Enter")
+    expect(page.get_by_role("dialog")).to_be_visible()
+    refresh(page)
+    with late_close_event(page):
+        page.keyboard.press("Escape")
+        assert control.evaluate("control => control === document.activeElement")
 
 
 @pytest.mark.slow

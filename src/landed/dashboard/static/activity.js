@@ -1,7 +1,7 @@
 // The activity page. The URL's query holds the filters, and its fragment the open item.
 
 import { $, announce, button, clock, get, h, isViewOnly, many, pause, payloadForm, post, reasonField, required, timeline, when } from "./parts.js";
-import { KINDS, REFRESH_MS, count, link, load, redraw, state, stateOf } from "./items.js";
+import { KINDS, REFRESH_MS, count, link, load, modal, redraw, state, stateOf } from "./items.js";
 import { drawChart } from "./chart.js";
 
 const FIELDS = ["kind", "function", "state", "period", "key", "tenant"];
@@ -76,7 +76,7 @@ async function refresh(isNewFilter = false) {
   items = data?.items ?? []; // the rows of another filter must not stay on the page
   drawItems(data);
   if (data === null) {
-    redraw($("applied"), location.search ? [filterLink({}, {}, "Clear filters")] : []);
+    redraw($("applied"), location.search ? [filterLink({}, { "data-focus": "clear" }, "Clear filters")] : []);
     return;
   }
   drawFilters(data);
@@ -159,6 +159,8 @@ const NOTES = {
   cancel: "This cannot be undone. A cancelled item never runs, and its key cannot be used again. An effect's done callbacks are called.",
 };
 
+const confirmation = modal($("confirm"), () => $("drawer").querySelector("button") ?? $("list"));
+
 /** Ask for confirmation and a reason, then show the result for each item. */
 function confirmAction(action, chosen) {
   const dialog = $("confirm");
@@ -174,32 +176,36 @@ function confirmAction(action, chosen) {
     dialog.replaceChildren(h("div", {},
       title(`${applied} of ${many(chosen.length, "item")} ${action === "retry" ? "queued for a retry" : "cancelled"}`),
       rejected.length ? [h("p", {}, "These were not changed:"), list(rejected.map(({ id, error }) => h("li", {}, h("span", {}, h("b", {}, subjects.get(id)), `: ${error}`))))] : null,
-      h("div", { class: "actions" }, button("Close", () => dialog.close()))));
+      h("div", { class: "actions" }, button("Close", confirmation.close))));
     $("confirm-title").focus();
     selected.clear();
+    drawSelection(); // otherwise the focus could return to a button that the refresh then removes
     await Promise.all([refresh(), openItem()]);
   }, { kind: action === "retry" ? "main" : "danger" });
   dialog.replaceChildren(h("form", { submit: (event) => { event.preventDefault(); send.focus(); } },
     title(`${ACTIONS[action]} ${many(chosen.length, "item")}?`), h("p", {}, NOTES[action]),
     list(chosen.map((item) => h("li", {}, h("span", {}, item.subject), h("code", { class: "soft" }, item.function)))),
     h("label", {}, action === "cancel" ? "Reason" : "Reason (optional)", reason),
-    h("div", { class: "actions" }, send, button("Back", () => dialog.close(), { kind: "quiet" }))));
-  dialog.showModal();
+    h("div", { class: "actions" }, send, button("Back", confirmation.close, { kind: "quiet" }))));
+  confirmation.open();
   reason.focus();
 }
-$("confirm").addEventListener("close", () => { if (document.activeElement === document.body) $("list").focus({ preventScroll: true }); });
 
 // --- One item. Its timeline may quote a payload, so it is loaded only on request
 
 const openId = () => /^#([0-9a-f-]{36})$/.exec(location.hash)?.[1];
+const itemDialog = modal($("drawer"), () => $("list"), () => {
+  $("drawer").replaceChildren();
+  if (openId()) history.replaceState(null, "", location.pathname + location.search);
+});
 
 async function openItem() {
   const [drawer, id] = [$("drawer"), openId()];
   if (!id) {
-    drawer.close();
+    itemDialog.close();
     return;
   }
-  const head = (text) => h("header", {}, h("h2", { id: "drawer-title" }, h("b", {}, text)), button("Close", () => drawer.close(), { kind: "quiet" }));
+  const head = (text) => h("header", {}, h("h2", { id: "drawer-title" }, h("b", {}, text)), button("Close", itemDialog.close, { kind: "quiet" }));
   let content;
   try {
     const found = await get(`api/activity/${id}`);
@@ -208,7 +214,7 @@ async function openItem() {
   } catch (error) { content = [head("Not available"), h("p", {}, error.message)]; }
   if (id !== openId()) return;
   drawer.replaceChildren(h("div", {}, content));
-  if (!drawer.open) drawer.showModal();
+  if (!drawer.open) itemDialog.open(id);
   else if (!$("confirm").open) drawer.querySelector("button").focus();
 }
 
@@ -232,15 +238,7 @@ function itemDetails({ item, timeline: lines, explanation, waits_for: next, rela
   ];
 }
 
-$("drawer").addEventListener("close", () => {
-  if ($("drawer").open) return; // another item was opened since
-  const id = openId();
-  $("drawer").replaceChildren();
-  if (!id) return;
-  history.replaceState(null, "", location.pathname + location.search);
-  $("items").querySelector(`[data-focus="${id}"]`)?.focus({ preventScroll: true });
-});
-$("drawer").addEventListener("click", ({ target }) => { if (target === $("drawer")) target.close(); }); // the backdrop
+$("drawer").addEventListener("click", ({ target }) => { if (target === $("drawer")) itemDialog.close(); }); // the backdrop
 
 // --- Start
 

@@ -1,6 +1,6 @@
 // The `landed dev` page: received events, their timelines, and controls to send test events.
 
-import { $, begin, button, failure, follow, get, h, many, post, announce, timeline, when } from "./parts.js";
+import { $, begin, button, failure, follow, get, h, many, post, announce, timeline, waitForRelease, when } from "./parts.js";
 
 const events = new Map(); // id -> event, newest first in `order`
 let order = [];
@@ -76,6 +76,7 @@ async function read() {
   $("incidents-link").textContent = data.total ? `Incidents (${data.total})` : "Incidents";
   order = data.events.map((event) => event.id);
   for (const event of data.events) events.set(event.id, event);
+  await waitForRelease();
   if (order.length && !selected) select(order.find((id) => events.get(id).state === "failed") ?? order[0]);
   else list();
   return data;
@@ -88,8 +89,9 @@ $("where").replaceChildren(...(sources.length
 $("toolbar").append(...examples.map(({ source, type, payload: example }) => button(`Send ${type}`, async () => {
   show(await post("api/events", { source, type, payload: example, fresh: true }));
 })));
-follow("api/live", { event: (event) => {
+follow("api/live", { event: async (event) => {
   addEvent(event);
+  await waitForRelease();
   if (event.id === selected) select(selected);
   else list();
 } }, read);

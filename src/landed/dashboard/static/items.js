@@ -1,6 +1,6 @@
 // Parts that show an event, a job, an effect or a publication. Stored text only ever becomes a text node.
 
-import { $, get, h, showHeader } from "./parts.js";
+import { $, get, h, showHeader, waitForRelease } from "./parts.js";
 
 export const KINDS = { event: "Event", job: "Job", effect: "Effect", publication: "Publication" };
 export const STATES = {
@@ -18,6 +18,7 @@ export const link = (filters) => `activity?${new URLSearchParams(filters)}`;
 export async function load(path, title) {
   try {
     const data = await get(path);
+    await waitForRelease();
     showHeader(data);
     document.title = `${title}, ${data.app}`;
     $("lost").hidden = true;
@@ -30,9 +31,31 @@ export async function load(path, title) {
   }
 }
 
+const findControl = (place, name) => place.querySelector(`[data-focus="${CSS.escape(name)}"]`);
+
+/** Return the functions that open and close a modal dialog. Closing returns the focus to the control that
+ *  opened it, even if a refresh has replaced that control, or else to `getFallback()`.
+ *  Nothing waits for the "close" event, because it can arrive after the user's next keys. */
+export function modal(dialog, getFallback, onClose = () => {}) {
+  let opener;
+  const open = (name = document.activeElement.dataset.focus) => {
+    opener = name;
+    dialog.showModal();
+  };
+  const close = () => {
+    if (!dialog.open) return;
+    dialog.close();
+    onClose();
+    const isLost = document.activeElement === document.body || dialog.contains(document.activeElement);
+    (findControl(document, opener ?? "") ?? (isLost ? getFallback() : null))?.focus({ preventScroll: true });
+  };
+  dialog.addEventListener("cancel", close);
+  return { open, close };
+}
+
 /** Replace an element's children, and move the focus to the new child that has the same data-focus. */
 export function redraw(element, children) {
   const focused = element.contains(document.activeElement) && document.activeElement.dataset.focus;
   element.replaceChildren(...children);
-  if (focused) element.querySelector(`[data-focus="${CSS.escape(focused)}"]`)?.focus({ preventScroll: true });
+  if (focused) findControl(element, focused)?.focus({ preventScroll: true });
 }

@@ -1,7 +1,7 @@
 // The page of workers, schedules, queues and pauses.
 
 import { $, announce, button, get, h, isViewOnly, many, pause, post, postInPages, reasonField, required, when } from "./parts.js";
-import { REFRESH_MS, count, link, load, redraw, state, stateOf } from "./items.js";
+import { REFRESH_MS, count, link, load, modal, redraw, state, stateOf } from "./items.js";
 
 /** Fill a table. On a narrow screen, each cell shows its column's heading. */
 function fill(id, rows) {
@@ -22,6 +22,8 @@ const NOTES = {
   cancel: "This cannot be undone. It includes delayed and failed calls of all tenants, but none that is running or is enqueued from now on. An effect's done functions are called.",
 };
 
+const confirmation = modal($("confirm"), () => $("pausable").querySelector("button"));
+
 /** Ask for confirmation and a reason, then pause or resume a target. */
 function confirmChange({ kind, name }, action, label) {
   const dialog = $("confirm");
@@ -29,15 +31,15 @@ function confirmChange({ kind, name }, action, label) {
   const send = button(label, async () => {
     const response = await post("api/pauses", { action, kind, name, reason: reason.value });
     if (response.status !== 200) throw new Error(response.title);
-    dialog.close();
+    confirmation.close();
     announce(`${name} is ${action}d.`);
     await refresh();
   }, { kind: "main" });
   dialog.replaceChildren(h("form", { submit: (event) => { event.preventDefault(); send.focus(); } },
     h("h2", { id: "confirm-title" }, h("b", {}, `${label} ${name}?`)), h("p", {}, NOTES[action]),
     h("label", {}, action === "pause" ? "Reason" : "Reason (optional)", reason),
-    h("div", { class: "actions" }, send, button("Back", () => dialog.close(), { kind: "quiet" }))));
-  dialog.showModal();
+    h("div", { class: "actions" }, send, button("Back", confirmation.close, { kind: "quiet" }))));
+  confirmation.open();
   reason.focus();
 }
 
@@ -46,7 +48,7 @@ async function confirmCancel(name) {
   const { waiting, sent, newer, as_of: asOf, is_paused: isPaused } = await get(`api/cancellations?function=${encodeURIComponent(name)}`);
   const dialog = $("confirm");
   const title = (text) => h("h2", { id: "confirm-title" }, h("b", {}, text));
-  const close = (label) => button(label, () => dialog.close(), { kind: "quiet" });
+  const close = (label) => button(label, confirmation.close, { kind: "quiet" });
   const reason = reasonField();
   const send = button(`Cancel ${many(waiting, "call")}`, async () => {
     const response = await postInPages("api/cancellations", { function: name, as_of: asOf, waiting, sent, reason: required(reason) }, form);
@@ -66,7 +68,7 @@ async function confirmCancel(name) {
     waiting > 0 && h("label", {}, "Reason", reason),
     h("div", { class: "actions" }, waiting > 0 && send, close("Back")));
   dialog.replaceChildren(form);
-  dialog.showModal();
+  confirmation.open();
 }
 
 function pausableRow(target) {
