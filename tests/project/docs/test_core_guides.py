@@ -183,6 +183,31 @@ def effects_page(shop) -> Page:
 
 
 @pytest.mark.slow
+def test_the_example_of_a_revoked_token_asks_the_user_without_a_retry(shop, effects_page):
+    page, ask = effects_page, Mock()
+    page.run_sync("def add_delivery_date", load_customer_token=str, ask_to_reconnect=ask)
+    with shop.harness(page) as harness:
+        harness.respond(page["add_delivery_date"], httpx.Response(401))
+        shop.enqueue(page["add_delivery_date"], 7)
+        harness.settle(after=60)
+        assert (len(harness.requests), [call.args[1] for call in ask.mock_calls]) == (1, [7])
+
+
+@pytest.mark.slow
+def test_the_example_of_a_query_is_retried_after_an_outage_of_the_database(shop, effects_page):
+    page = effects_page
+    databases = sessionmaker(create_engine("sqlite:///missing/shop.sqlite")), shop.sessions
+    page.run_sync(
+        "def activate_voucher", sessions=Mock(side_effect=(begin() for begin in databases))
+    )
+    with shop.harness(page, Order(id=7)) as harness:
+        harness.respond(page["activate_voucher"], OK)
+        shop.enqueue(page["activate_voucher"], 7)
+        harness.settle(after=60)
+        assert [json.loads(sent.content) for sent in harness.requests] == [{"code": "1234"}]
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("outcomes", "state"),
     [
