@@ -25,6 +25,7 @@ from landed.db.types import hash_text
 from landed.effects.rules.contracts import idempotency_key
 from landed.effects.store.records import EFFECT
 from landed.inbox.receipts import RECEIPT
+from landed.ops.folding import fold
 from landed.ops.timeline import (
     MANUAL_REVIEW,
     SEARCH_MAX,
@@ -45,12 +46,11 @@ _CANDIDATES_MAX: Final = 1_000
 _CAUSE_DEPTH_MAX: Final = 5
 """A job that enqueues its own next run has an endless chain of causes."""
 _CAUSE_KINDS: Final = (RECEIPT, EFFECT, "job")
-_UNFINISHED: Final = ("queued", "pending", "sending", "retry", "accepted", "unknown", "parked")
 _NOT_YET_US: Final = 2**63
 
 
 class Section(NamedTuple):
-    """The entries ``start`` to ``stop`` of a step, between which no other step did anything."""
+    """The folded entries ``start`` to ``stop`` of a step, between which no other step did anything."""
 
     step: int
     """An index in ``SubjectTimeline.steps``."""
@@ -64,6 +64,8 @@ class SubjectTimeline:
 
     steps: Sequence[Timeline]
     """In the order in which they started. Those that have not started come last."""
+    folded: Sequence[Sequence[TimelineEntry]]
+    """The entries of each step, with one for all repeats of an outcome."""
     sections: Sequence[Section]
     """The entries of all steps, in the order in which they happened."""
     notes: Sequence[str]
@@ -74,11 +76,7 @@ class SubjectTimeline:
         """``needs an operator``, ``is waiting``, or nothing. Only the application knows an order's state."""
         if any(step.waits_for == MANUAL_REVIEW for step in self.steps):
             return "needs an operator"
-        is_waiting = any(
-            step.waits_for or (step.kind != RECEIPT and step.state in _UNFINISHED)
-            for step in self.steps
-        )
-        return "is waiting" if is_waiting else ""
+        return "is waiting" if any(step.unfinished for step in self.steps) else ""
 
 
 def load_subject(db: AppConnection, text: str) -> SubjectTimeline:
@@ -88,7 +86,7 @@ def load_subject(db: AppConnection, text: str) -> SubjectTimeline:
     for id, cause in sorted(search.find_causes(list(timelines))):
         if cause in timelines:
             timelines[cause] = _with_start(timelines[cause], timelines[id])
-    steps = sorted(timelines.values(), key=lambda step: (_split(step)[0][0], step.id))
+    steps = sorted(timelines.values(), key=lambda step: (_split(step.lines)[0][0], step.id))
     notes = []
     if deleted := sorted(set(_find_deleted(db, text))):
         notes.append(f"Retention or an erasure has deleted these steps: {', '.join(deleted)}.")
@@ -101,7 +99,8 @@ def load_subject(db: AppConnection, text: str) -> SubjectTimeline:
     tenant = next((step.tenant for step in steps if step.tenant), None)
     if tenant and "/" in text and ":" not in text.partition("/")[0]:
         notes.append(f"To find a tenant's jobs too, search for {tenant}:{text}.")
-    return SubjectTimeline(steps=steps, sections=_interleave(steps), notes=notes)
+    folded = [fold(step.lines) for step in steps]
+    return SubjectTimeline(steps=steps, folded=folded, sections=_interleave(folded), notes=notes)
 
 
 def describe_searches(conn: Connection) -> str:
@@ -224,21 +223,20 @@ def _with_start(cause: Timeline, consequence: Timeline) -> Timeline:
     """Place a job before the work that it enqueued. With ``atomic=False``, only its end is stored."""
     enqueued, *others = cause.lines
     at_us = consequence.lines[0].at_us or 0
-    if cause.kind != tasks.TASK or not (enqueued.at_us or 0) <= at_us < _split(cause)[0][0]:
+    if cause.kind != tasks.TASK or not (enqueued.at_us or 0) <= at_us < _split(cause.lines)[0][0]:
         return cause
     return replace(cause, lines=(enqueued, TimelineEntry(at_us, "The task was running"), *others))
 
 
-def _split(step: Timeline) -> list[tuple[int, int, int]]:
+def _split(lines: Sequence[TimelineEntry]) -> list[tuple[int, int, int]]:
     """Return the time, start and stop of each run of a step's entries that stays together."""
-    lines = step.lines
     starts = [index for index, line in enumerate(lines) if line.at_us and not line.is_attached]
     times = [lines[index].at_us or 0 for index in starts] or [_NOT_YET_US]
     bounds = pairwise([0, *starts[1:], len(lines)])
     return [(at_us, start, stop) for at_us, (start, stop) in zip(times, bounds, strict=True)]
 
 
-def _interleave(steps: Sequence[Timeline]) -> list[Section]:
+def _interleave(steps: Sequence[Sequence[TimelineEntry]]) -> list[Section]:
     runs = sorted(
         (at_us, Section(index, start, stop))
         for index, step in enumerate(steps)

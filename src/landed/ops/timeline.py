@@ -8,7 +8,6 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from datetime import UTC, datetime
 from operator import itemgetter
 from typing import Any, Final, NamedTuple
 from uuid import UUID
@@ -40,6 +39,13 @@ from landed.effects.store.records import EFFECT, EffectView, views
 from landed.inbox.receipts import RECEIPT
 from landed.ops.audit import REVEAL, TIMELINE, details_of
 from landed.ops.compound_keys import find_by_argument
+from landed.ops.present_state import (
+    OPERATOR_DECIDES,
+    PresentState,
+    StateReader,
+    format_response,
+    format_utc,
+)
 from landed.providers import get_display_name
 from landed.worker.store import failed_attempts, subscriptions
 from landed.worker.store.incidents import IS_OPEN, belongs_to
@@ -210,8 +216,22 @@ def _parse_uuid(text: str) -> UUID | None:
 GOOD: Final = "good"
 BAD: Final = "bad"
 MANUAL_REVIEW: Final = "manual review: landed incidents list"
+_ERROR_KIND_CHARS: Final = 60
 _CAUSED_MAX: Final = 100
 """How many of an event's messages and effects are read. One event may enqueue thousands."""
+
+
+class Repeat(NamedTuple):
+    """The mark of an entry that is folded with others of the same owner and outcome."""
+
+    owner: UUID
+    outcome: str
+    attempt_no: int = 0
+    place: str = ""
+    """What follows an attempt's number, such as ``at Stripe``."""
+    error_kind: str = ""
+    """A status or an exception's type."""
+    times: int = 1
 
 
 class TimelineEntry(NamedTuple):
@@ -229,10 +249,17 @@ class TimelineEntry(NamedTuple):
     traceback: str = ""
     is_attached: bool = False
     """Whether it stays beside its neighbor among the entries of other steps, as an attempt's outcome does."""
+    is_action: bool = False
+    """Whether an operator did it."""
+    repeat: Repeat | None = None
+    folded: tuple[TimelineEntry, ...] = ()
+    """The entries that this one stands for."""
 
     def to_json(self) -> dict[str, Any]:
         """Return the fields that ``landed explain --json`` prints."""
-        return {name: value for name, value in self._asdict().items() if name != "is_attached"}
+        return {
+            name: getattr(self, name) for name in ("at_us", "text", "detail", "tone", "traceback")
+        }
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -251,6 +278,8 @@ class Timeline:
     explanation: str = ""
     """An explanation of the state. A job's state needs none."""
     lines: tuple[TimelineEntry, ...]
+    unfinished: tuple[PresentState, ...] = ()
+    """The present state of the step, and of its handlers, ``done`` functions and messages."""
     waits_for: str = ""
     """The next step and its time."""
     resolvable_by: tuple[str, ...] = ()
@@ -291,7 +320,7 @@ class _TimelineLoader:
         self._conn = db.conn
         self._now_us = db.now_us()
         self._key_prefixes = subscriptions.load_key_prefixes(db.conn)
-        self._rows: dict[ColumnElement[Any], Mapping[object, list[RowMapping]]] = {}
+        self._rows: dict[tuple[ColumnElement[Any], str], Mapping[object, list[RowMapping]]] = {}
         self._contracts: dict[bytes, Contract | None] = {}
         self._ids = set(ids)
         self._tasks = {id: row for id in ids for row in self._rows_for(all_tasks.c.task_id, id)}
@@ -306,6 +335,7 @@ class _TimelineLoader:
         for row in db.conn.execute(query).mappings():
             self._tasks_by_cause[row["cause_id"]].append(row)
         self._effects = {effect.effect_id: effect for effect in views(db.conn, self._subjects)}
+        self._states = StateReader(db.conn, task_ids, self._now_us)
 
     def load(self) -> dict[UUID, Timeline]:
         timelines = {}
@@ -345,14 +375,14 @@ class _TimelineLoader:
             prefix: The string that precedes the id in a string column.
         """
         is_text = isinstance(column.type, Text)
-        if column not in self._rows:
+        if (column, prefix) not in self._rows:
             values = [f"{prefix}{item_id}" if is_text else item_id for item_id in self._ids]
             grouped: dict[object, list[RowMapping]] = defaultdict(list)
             query = select(column.table).where(column.in_(values))
             for row in self._conn.execute(query).mappings():
                 grouped[row[column.name]].append(row)
-            self._rows[column] = grouped
-        return self._rows[column].get(f"{prefix}{id}" if is_text else id, ())
+            self._rows[column, prefix] = grouped
+        return self._rows[column, prefix].get(f"{prefix}{id}" if is_text else id, ())
 
     # --- Events and jobs
 
@@ -367,13 +397,17 @@ class _TimelineLoader:
                 f"{receipt['event_id'] or id}, {receipt['auth_result']} by {receipt['auth_method']}",
             )
         ]
+        unfinished = []
         quarantine_row = next(iter(self._rows_for(quarantine.c.receipt_id, id)), None)
         if quarantine_row is not None:
             reason = f"{quarantine_row['reason']}: {quarantine_row['detail']}"
             lines.append(
                 TimelineEntry(quarantine_row["opened_at"], "The event was quarantined", reason, BAD)
             )
-            if quarantine_row["decision"] != "open":
+            if quarantine_row["decision"] == "open":
+                name = receipt["type"] or "event"
+                unfinished.append(PresentState(name, "quarantined", 0, reason, OPERATOR_DECIDES))
+            else:
                 by = f"{quarantine_row['decided_by']}: {quarantine_row['decision_reason']}"
                 text = _QUARANTINE_TEXT[quarantine_row["decision"]]
                 lines.append(TimelineEntry(quarantine_row["decided_at"], text, by))
@@ -384,6 +418,7 @@ class _TimelineLoader:
         ]
         task_rows = self._tasks_by_cause[id]
         lines += [line for row in task_rows for line in self._task_entries(row)]
+        unfinished += self._describe_tasks(task_rows)
         effect_ids = self._effects_by_event[str(id)]
         if max(len(task_rows), len(effect_ids)) >= _CAUSED_MAX:
             lines.append(TimelineEntry(None, "Only a part of the work that it enqueued is listed"))
@@ -396,7 +431,8 @@ class _TimelineLoader:
             state=receipt["disposition"],
             explanation=_explain_receipt(receipt, quarantine_row),
             lines=_sort_by_time([*lines, *self._operator_entries(RECEIPT, id)]),
-            waits_for=self._describe_next_step([id, *(row["task_id"] for row in task_rows)]),
+            unfinished=tuple(unfinished),
+            waits_for=self._describe_next_step(id, task_rows, unfinished),
             related=tuple((EFFECT, str(effect_id)) for effect_id in effect_ids),
         )
 
@@ -406,6 +442,7 @@ class _TimelineLoader:
         if row["kind"] != "message":
             subject = subscriptions.format_key(self._key_prefixes, name, row["key"])
         enqueued = TimelineEntry(row["created_at"], "The task was enqueued", name, is_attached=True)
+        unfinished = self._describe_tasks([row])
         return Timeline(
             kind=TASK,
             id=row["task_id"],
@@ -413,10 +450,9 @@ class _TimelineLoader:
             name=name,
             tenant=row["tenant"],
             state=row["state"],
-            lines=_sort_by_time(
-                [enqueued, *self._task_entries(row), *self._operator_entries(TASK, row["task_id"])]
-            ),
-            waits_for=self._describe_next_step([row["task_id"]]),
+            lines=_sort_by_time([enqueued, *self._task_entries(row)]),
+            unfinished=tuple(unfinished),
+            waits_for=self._describe_next_step(row["task_id"], (), unfinished),
         )
 
     # --- Effects
@@ -435,13 +471,19 @@ class _TimelineLoader:
             detail = f"{effect.function}, by {enqueued_by}"
             text = "The effect was enqueued"
             lines.append(TimelineEntry(row["requested_at"], text, detail, is_attached=True))
-        for row in self._rows_for(attempts.c.task_id, id):
+        for row in self._list_attempts(id):
             lines += _attempt_entries(row, get_display_name(effect.api))
         checks = self._rows_for(reconciliations.c.effect_id, id)
         for row in checks:
             text = _CHECK_TEXT.get((row["method"], row["result"])) or _FINDING_TEXT[row["result"]]
             repeats = f"{row['repeats']} times" if row["repeats"] > 1 else ""
-            lines.append(TimelineEntry(row["checked_at"], text, row["evidence"] or repeats))
+            repeat = (
+                None
+                if row["method"] == "operator"
+                else Repeat(id, f"{text}: {row['decision']}", times=row["repeats"])
+            )
+            detail = row["evidence"] or repeats
+            lines.append(TimelineEntry(row["checked_at"], text, detail, repeat=repeat))
         if effect.finished_at is not None:
             certainty = (effect.certainty or "").replace("_", " ")
             tone = GOOD if effect.state is EffectState.CONFIRMED else BAD
@@ -449,11 +491,17 @@ class _TimelineLoader:
             end = TimelineEntry(effect.finished_at, text, f"certainty: {certainty}", tone)
             if effect.state in (EffectState.CONFIRMED, EffectState.REJECTED) and not checks:
                 # One statement ends the effect and then its attempt.
-                ends = [row["ended_at"] or 0 for row in self._rows_for(attempts.c.task_id, id)]
+                ends = [row["ended_at"] or 0 for row in self._list_attempts(id)]
                 end = end._replace(at_us=max([effect.finished_at, *ends]), is_attached=True)
             lines.append(end)
         done_tasks = self._tasks_by_cause[id]
         lines += [line for row in done_tasks for line in self._task_entries(row)]
+        contract = self._contracts[digest]
+        unfinished = self._describe_tasks(done_tasks)
+        if effect.finished_at is None or self._has_open_incident(id):
+            entry = next(iter(self._rows_for(tasks.c.task_id, id)), None)
+            own = self._states.describe_effect(effect, contract, entry, self._list_attempts(id))
+            unfinished.insert(0, own)
         return Timeline(
             kind=EFFECT,
             id=id,
@@ -466,36 +514,57 @@ class _TimelineLoader:
             state=effect.reported_state,
             explanation=_explain_effect(effect),
             lines=_sort_by_time([*lines, *self._operator_entries(EFFECT, id)]),
-            waits_for="the response or a timeout"
+            unfinished=tuple(unfinished),
+            waits_for=unfinished[0].next
             if effect.state is EffectState.SENDING
-            else self._describe_next_step([id, *(row["task_id"] for row in done_tasks)]),
-            resolvable_by=_resolvable_by(effect, self._contracts[digest], self._now_us),
+            else self._describe_next_step(id, done_tasks, unfinished),
+            resolvable_by=_resolvable_by(effect, contract, self._now_us),
             related=tuple((row["cause_kind"], unscoped(row["cause_id"])) for row in causes),
         )
 
     # --- Shared parts
 
+    def _list_attempts(self, id: UUID) -> list[RowMapping]:
+        return sorted(self._rows_for(attempts.c.task_id, id), key=itemgetter("attempt_no"))
+
+    def _describe_tasks(self, rows: Sequence[RowMapping]) -> list[PresentState]:
+        return [
+            self._states.describe_task(entry, self._list_attempts(id))
+            for id in sorted(row["task_id"] for row in rows)
+            for entry in self._rows_for(tasks.c.task_id, id)
+        ]
+
     def _task_entries(self, row: RowMapping) -> list[TimelineEntry]:
         """Return the failed attempts of a handler, job or message, and its end or why it waits."""
         function = subscriptions.display_name(row["function"])
         lines = []
-        failures = sorted(
-            self._rows_for(attempts.c.task_id, row["task_id"]), key=itemgetter("attempt_no")
-        )
+        failures = self._list_attempts(row["task_id"])
+        is_cut = failures and failures[-1]["attempt_no"] > len(failures)
+        place = f"of {function} (only {len(failures)} are retained)" if is_cut else f"of {function}"
         for attempt in failures:
+            repeat = _mark_attempt(attempt, place)
             name = f"attempt {attempt['attempt_no']} of {function}"
             if attempt["outcome"] == failed_attempts.INTERRUPTED:
                 text = "An attempt was found to be interrupted"
-                lines.append(TimelineEntry(attempt["ended_at"], text, name, BAD))
+                lines.append(TimelineEntry(attempt["ended_at"], text, name, BAD, repeat=repeat))
                 continue
             error = attempt["error"] or ""
             trace = attempt["traceback"] or ""
             lines += [
                 TimelineEntry(
-                    attempt["started_at"], "An attempt began", f"{name}, by {attempt['worker']}"
+                    attempt["started_at"],
+                    "An attempt began",
+                    f"{name}, by {attempt['worker']}",
+                    repeat=repeat,
                 ),
                 TimelineEntry(
-                    attempt["ended_at"], "The attempt failed", error, BAD, trace, is_attached=True
+                    attempt["ended_at"],
+                    "The attempt failed",
+                    error,
+                    BAD,
+                    trace,
+                    is_attached=True,
+                    repeat=repeat,
                 ),
             ]
         reason = f"{function}: {row['last_error']}" if row["last_error"] else function
@@ -507,38 +576,39 @@ class _TimelineLoader:
         elif row["last_error"] not in (None, *(attempt["error"] for attempt in failures[-1:])):
             where = f" ({row['error_location']})" if row["error_location"] else ""
             lines.append(TimelineEntry(None, "The task is waiting", reason + where, BAD))
-        return lines
+        return lines + self._operator_entries(TASK, row["task_id"])
 
-    def _describe_next_step(self, ids: Sequence[UUID]) -> str:
+    def _has_open_incident(self, id: UUID) -> bool:
+        return any(row["state"] == "open" for row in self._rows_for(incidents.c.subject_id, id))
+
+    def _describe_next_step(
+        self, id: UUID, task_rows: Sequence[RowMapping], unfinished: Sequence[PresentState]
+    ) -> str:
         """Describe the next step for an event, effect or job, such as "a worker runs it now"."""
-        for id in ids:
-            if any(row["state"] == "open" for row in self._rows_for(incidents.c.subject_id, id)):
-                return MANUAL_REVIEW
-        times = [row["ready_at"] for id in ids for row in self._rows_for(tasks.c.task_id, id)]
-        due = min((at_us for at_us in times if at_us is not None), default=None)
-        if due is None:
-            return ""
-        return (
-            f"a worker runs it at {_format_utc(due)}"
-            if due > self._now_us
-            else "a worker runs it now"
-        )
+        if any(map(self._has_open_incident, [id, *(row["task_id"] for row in task_rows)])):
+            return MANUAL_REVIEW
+        first = min(unfinished, key=lambda state: state.next_at_us or 0, default=None)
+        return "" if first is None else first.describe_next()
 
     def _operator_entries(self, kind: str, id: UUID) -> list[TimelineEntry]:
         lines = []
         for row in self._rows_for(incidents.c.subject_id, id):
-            lines.append(
-                TimelineEntry(row["opened_at"], "An incident was opened", row["description"], BAD)
+            opened = TimelineEntry(
+                row["opened_at"], "An incident was opened", row["description"], BAD
             )
+            lines.append(opened._replace(repeat=Repeat(id, f"incident {row['kind']}")))
             if row["closed_at"] is not None:
                 by = f"{row['closed_by']}: {row['resolution_note']}"
-                lines.append(TimelineEntry(row["closed_at"], "The incident was closed", by, GOOD))
+                text = "The incident was closed"
+                lines.append(TimelineEntry(row["closed_at"], text, by, GOOD, repeat=Repeat(id, by)))
         for row in self._rows_for(audit_log.c.subject, id, f"{kind}/"):
             if row["action"] != TIMELINE:
                 approver = details_of(row["after"]).get("approved_by")
                 by = f"{row['actor']} and {approver}" if approver else row["actor"]
                 text = _ACTION_TEXT.get(row["action"], "An operator changed it")
-                lines.append(TimelineEntry(row["at"], text, f"{by}: {row['reason']}"))
+                lines.append(
+                    TimelineEntry(row["at"], text, f"{by}: {row['reason']}", is_action=True)
+                )
         return lines
 
 
@@ -603,18 +673,31 @@ _ACTION_TEXT: Final = {
 """By the action in the audit log."""
 
 
+def _mark_attempt(row: RowMapping, place: str) -> Repeat | None:
+    if row["ended_at"] is None:
+        return None
+    error_kind = row["response_code"] or (row["error"] or "").partition(":")[0][:_ERROR_KIND_CHARS]
+    return Repeat(row["task_id"], row["outcome"], row["attempt_no"], place, error_kind)
+
+
 def _attempt_entries(row: RowMapping, api: str) -> list[TimelineEntry]:
     detail = f"attempt {row['attempt_no']} at {api}, by {row['worker']}"
-    lines = [TimelineEntry(row["started_at"], "An attempt began", detail)]
+    repeat = _mark_attempt(row, f"at {api}")
+    lines = [TimelineEntry(row["started_at"], "An attempt began", detail, repeat=repeat)]
     if row["ended_at"] is not None:
-        response = " ".join(str(row[name]) for name in ("response_code", "error") if row[name])
+        response = format_response(row)
         text = _OUTCOME_TEXT[row["outcome"]]
         tone = GOOD if row["outcome"] == "success" else BAD
         trace = row["traceback"] or ""
-        lines.append(TimelineEntry(row["ended_at"], text, response, tone, trace, is_attached=True))
+        lines.append(
+            TimelineEntry(
+                row["ended_at"], text, response, tone, trace, is_attached=True, repeat=repeat
+            )
+        )
     if row["late_outcome"] is not None:
         late = _OUTCOME_TEXT[row["late_outcome"]]
-        lines.append(TimelineEntry(row["late_at"], "A late response arrived", late))
+        repeat = Repeat(row["task_id"], late)
+        lines.append(TimelineEntry(row["late_at"], "A late response arrived", late, repeat=repeat))
     return lines
 
 
@@ -675,15 +758,11 @@ def _resolvable_by(effect: EffectView, contract: Contract | None, now_us: int) -
         options.append(f"a lookup that finds it at {effect.api}")
     if may_resend(effect.history, contract, now_us=now_us):
         until = resend_limit_us(effect.history, contract)
-        bound = "" if until is None else f" before {_format_utc(until)}"
+        bound = "" if until is None else f" before {format_utc(until)}"
         options.append(f"resending it with the same idempotency key{bound}")
     if contract.tombstone is not None:
         options.append("a tombstone, if it is cancelled or superseded")
     return (*options, "a manual resolution")
-
-
-def _format_utc(at_us: int) -> str:
-    return datetime.fromtimestamp(at_us / 1_000_000, UTC).isoformat(" ", "seconds")
 
 
 def _sort_by_time(lines: list[TimelineEntry]) -> tuple[TimelineEntry, ...]:

@@ -63,7 +63,8 @@ MESSAGES = {
     ],
     "inbox/source.py": ["Further ones are only counted, in landed_rejected_deliveries_total."],
     "ops/releases.py": ["No running worker has", "whose unfinished work would never run"],
-    "ops/timeline.py": ["a worker runs it at", "The outcome of the attempt is unknown"],
+    "ops/present_state.py": ["a worker runs it", "it waits, because", "an operator decides"],
+    "ops/timeline.py": ["The outcome of the attempt is unknown"],
     "ops/triage/incident_text.py": [
         "is waiting, but no worker is running",
         "has an unknown outcome",

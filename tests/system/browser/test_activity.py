@@ -211,6 +211,24 @@ def test_dashboard_bulk_cancel_skips_and_reports_an_effect_sent_after_the_operat
     assert (len(responses), shop.captured.count("31"), shop.captured.count("32")) == (2, 0, 1)
 
 
+@pytest.mark.slow
+def test_an_orders_page_begins_with_its_present_state_and_folds_attempts(
+    shop: Bookshop, visit: Visit
+) -> None:
+    with shop.sessions.begin() as db:
+        shop.sync_stock.later(db, "61")
+    page = visit(shop.url)
+    expect(page.get_by_role("article").filter(has_text="isbn/61")).to_be_visible()
+    page.goto(f"{shop.url}?find=isbn/61")
+    details = page.locator("main .card:visible").first.locator("dd")
+    expect(details).to_contain_text(["10", "is not responding", "A worker runs it in"])
+    attempts = page.locator(".timeline li:visible").filter(has_text="The attempt failed")
+    expect(attempts).to_contain_text(["10 times, in attempts 1-10"])
+    page.get_by_text("Show each").click()
+    expect(attempts).to_have_count(11)
+    check_accessibility(page)
+
+
 def test_the_dashboard_escapes_html_in_untrusted_text(shop: Bookshop, visit: Visit) -> None:
     """The policy is bypassed, so that it cannot hide a missing escape."""
     markup = HOSTILE[0] + HOSTILE[1]

@@ -89,6 +89,16 @@ def waits_for_older(conn: Connection, effect: EffectView) -> bool:
     return is_strict and bool(lock_older(conn, effect, limit=1))
 
 
+def is_behind_older(conn: Connection, effect: EffectView) -> bool:
+    """Return what ``waits_for_older`` does, without a lock. Use it only for display."""
+    if effect.order_policy != OrderPolicy.STRICT.value or effect.version is None:
+        return False
+    older = select(effects.c.version).where(
+        _is_open_in_order_of(effect), effects.c.version < effect.version
+    )
+    return conn.scalar(older.order_by(effects.c.version.desc()).limit(1)) is not None
+
+
 def done_domain(effect: EffectView) -> str:
     """Return the namespace of the order keys of an effect's ``done`` tasks."""
     return f"done:{effect.api}"

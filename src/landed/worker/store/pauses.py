@@ -55,19 +55,20 @@ def resume(conn: Connection, scope: str) -> bool:
     return conn.execute(clear_pause.where(queues.c.queue == scope, _IS_PAUSED)).rowcount == 1
 
 
+def covers(scope: str, queue: str, function: str) -> bool:
+    """Return whether the tasks with this queue and stored function name belong to a scope."""
+    kind, name = parse_scope(scope)
+    if kind == "function":
+        return name in (function, function.partition("/")[0])
+    if kind == "source":
+        return "/" in function and function.startswith(f"{name}.")
+    return queue == scope
+
+
 def count_waiting(conn: Connection, scope: str, *, limit: int) -> int:
     """Count the unfinished tasks and effects of a scope, up to ``limit``."""
-    kind, name = parse_scope(scope)
-
-    def is_covered(queue: str, function: str) -> bool:
-        if kind == "function":
-            return name in (function, function.partition("/")[0])
-        if kind == "source":
-            return "/" in function and function.startswith(f"{name}.")
-        return queue == scope
-
     names = conn.execute(distinct_pairs(tasks, "queue", "function"))
-    covered = [(queue, function) for queue, function in names if is_covered(queue, function)]
+    covered = [(queue, function) for queue, function in names if covers(scope, queue, function)]
     waiting = select(tasks.c.task_id).where(
         tasks.c.queue.in_({queue for queue, _ in covered}),
         tasks.c.function.in_({function for _, function in covered}),
