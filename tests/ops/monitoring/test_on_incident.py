@@ -55,7 +55,8 @@ def shop(app_db):
 async def test_a_bug_pages_once_and_again_if_it_returns(shop):
     await shop.fail(range(12))
     assert await shop.deliver_pages() == [12]
-    shop.cancel(range(12))
+    await shop.fail([99])  # its reminder must not stand in for the next page
+    shop.cancel([*range(12), 99])
     await shop.fail(range(12, 20))
     assert await shop.deliver_pages() == [12]
     assert await shop.deliver_pages(after=3600) == [12, 8]
