@@ -67,7 +67,9 @@ async def test_a_transaction_stays_usable_after_a_503_for_a_webhook_that_another
             before = second.scalar(text("SHOW lock_timeout"))
             async with asyncio.timeout(HANGS_S):
                 rejected = await asyncio.to_thread(receive, *held, second)
+                alone = await asyncio.to_thread(receive, *held)
             assert (rejected.status_code, rejected.headers["retry-after"]) == (503, "5")
+            assert (alone.status_code, alone.headers["retry-after"]) == (503, "5")
             assert receive(*delivery(app, "other"), second).status_code == 200
             assert second.scalar(text("SHOW lock_timeout")) == before
         with app.sessions() as db:
