@@ -23,6 +23,7 @@ SUMMARY = (
     ("Django jobs, one process each", "django-tasks", "1 and 1"),
     ("Django jobs with `batch=50`", "Celery", "1 and {cores}"),
     ("Async jobs without `batch=`", "pgqueuer", "1 and 1"),
+    ("Async jobs without `batch=`", "pgqueuer with a key", "1 and 1"),
     ("Async jobs without `batch=`", "DBOS", "1 and 1"),
     ("`def` effects that take 300 ms, 8 at once (the default)", "Celery with 8 threads", "1 and 1"),
     ("Async effects that take 300 ms, 200 at once", "Celery with 200 threads", "1 and 1"),
