@@ -41,7 +41,7 @@ class App:
     def __init__(self, url: str, driver: str = "asyncpg", **options: Any) -> None:
         self.is_async = driver in ("asyncpg", "psycopg_async")
         if url.startswith("sqlite"):
-            url = async_url(url, "sqlite+aiosqlite")
+            url = async_url(url, "sqlite+aiosqlite") if self.is_async else url
         else:
             url = async_url(url, f"postgresql+{driver}")
         self.engine: Any = (create_async_engine if self.is_async else create_engine)(url, **options)

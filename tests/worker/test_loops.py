@@ -91,6 +91,19 @@ async def test_a_cancelled_worker_waits_until_its_loop_iteration_has_cleaned_up(
     assert cleaned.is_set()
 
 
+@pytest.mark.parametrize("delays_s", [(1, 5), (5, 1)])
+async def test_the_earliest_delayed_wakeup_replaces_the_others(delays_s):
+    signal = Signal()
+    first = signal.next
+    for seconds in delays_s:
+        signal.wake_later(seconds)
+    await asyncio.sleep(2)
+    second = signal.next
+    await asyncio.sleep(10)
+    assert second is not first
+    assert not second.is_set()
+
+
 async def test_the_first_worker_wakeup_is_immediate_and_later_wakeups_are_debounced():
     signal = Signal()
     first = signal.next

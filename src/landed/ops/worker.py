@@ -274,7 +274,7 @@ class Worker:
                 stack.enter_context(
                     wakeup.subscribe(self.wake, serves_all_queues=self._serves_all_queues)
                 )
-                self._listen(stack)
+                self._listen(stack, dispatcher)
                 if not self._worker_run.grace.is_embedded:  # a web process still serves requests
                     stack.enter_context(progress.watching("overdue threads", self._blocked_since_s))
                 await self._run_suspects()
@@ -343,15 +343,19 @@ class Worker:
             with suppress(StorageError, TimeoutError):  # an outage must not delay the shutdown
                 await asyncio.wait_for(watcher.run_once(), _LAST_MARK_S)
 
-    def _listen(self, stack: ExitStack) -> None:
+    def _listen(self, stack: ExitStack, dispatcher: Dispatcher) -> None:
         runtime = self._runtime
         if runtime is None or runtime.is_in_harness or not self._database.is_postgres:
             return
         own_sender = runtime.notifier.sender
+        loop = asyncio.get_running_loop()
+        # The tasks of other queues also wake a worker in vain, although it may be alone with its own.
+        wake = dispatcher.wake_unless_resting if self._serves_all_queues else self.wake
 
         def on_notification(sender: str) -> None:
             if sender != own_sender:
-                runtime.wakeup.notify_local()
+                with suppress(RuntimeError):  # the listener's thread can outlive the loop
+                    loop.call_soon_threadsafe(wake)
 
         stack.enter_context(listen(self._database, on_notification))
 
