@@ -91,6 +91,18 @@ async def test_a_cancelled_worker_waits_until_its_loop_iteration_has_cleaned_up(
     assert cleaned.is_set()
 
 
+@pytest.mark.parametrize(
+    ("task_s", "claim_s", "is_short"),
+    [(0.01, 0.001, True), (0.04, 0.001, False), (0.04, 0.01, True), (0.3, 5, False)],
+)
+async def test_slow_claims_let_longer_tasks_count_as_short_up_to_a_limit(task_s, claim_s, is_short):
+    run = WorkerRun()
+    for _ in range(30):
+        run.record_claim(claim_s)
+        run.record_task(task_s)
+    assert run.has_short_tasks == is_short
+
+
 @pytest.mark.parametrize("delays_s", [(1, 5), (5, 1)])
 async def test_the_earliest_delayed_wakeup_replaces_the_others(delays_s):
     signal = Signal()
