@@ -41,7 +41,7 @@ async def test_the_incident_lasts_while_the_effect_is_retried(
         (incident,) = await app.incidents()
         assert "Landed keeps retrying" in incident["description"]
         assert incident["kind"] == "unauthorized"
-        assert '"kind": "unauthorized"' in caplog.text
+        assert "has opened (unauthorized)" in caplog.text
         stored = app_db.transact(lambda conn: conn.execute(incidents.select()).one())
         assert stored.kind == "retries_exhausted"  # 0.2.0 knows this kind
         app.responses = lambda _: httpx.Response(next_status)
