@@ -313,7 +313,10 @@ tasks: Final = Table(
     CheckConstraint(f"kind IN ({_TASK_KINDS},'effect','placeholder')", name=PREFIX + "tasks_kind"),
     CheckConstraint("state IN ('queued','parked')", name=PREFIX + "tasks_state"),
 )
-"""All unfinished work. An ``effect`` or ``placeholder`` row only takes a place in a queue, and has no key or state."""
+"""All unfinished work. An ``effect`` or ``placeholder`` row only takes a place in a queue, and has no key or state.
+
+An ``effect`` row gives some columns another meaning. See ``effects/store/waits.py``.
+"""
 Index(
     PREFIX + "tasks_key",
     *tasks.c["kind", "function", "key"],

@@ -663,6 +663,7 @@ _ACTION_TEXT: Final = {
     "effect.accept": "An operator accepted the rejection",
     "effect.give_up": "An operator discarded it",
     "effect.reconcile": "An operator requested a lookup",
+    "effect.try_now": "An operator chose Try now",
     "effect.decide": "An operator stated its outcome",
     "event.preview": "An operator previewed a replay",
     "event.reprocess": "An operator requested a replay",

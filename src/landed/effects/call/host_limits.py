@@ -56,6 +56,8 @@ class _Host:
     paused_until_ms: float = 0.0
     resends_paused_until_ms: float = 0.0
     is_probing: bool = False
+    probed_for: int = 0
+    """The operator's request for a probe that a call has already served."""
     freed: asyncio.Event = field(default_factory=asyncio.Event)
 
 
@@ -80,6 +82,9 @@ class HostLimiter:
         """Called when an attempt has moved to another host, which frees a slot."""
         self.elsewhere = 0
         """Attempts in progress at hosts other than the API's own."""
+        self.probe_request = 0
+        """The time of an operator's latest request for a probe. Each host's pause allows one call for it."""
+        self._paused_until_ms = 0.0
         self._concurrency = contract.concurrency or CONCURRENCY
         self._clock = clock
         self._rng = rng
@@ -96,6 +101,24 @@ class HostLimiter:
     def is_open(self) -> bool:
         """Whether repeated failures of calls to the API have tripped the circuit breaker."""
         return self._is_open(self._own_host)
+
+    @property
+    def may_be_paused(self) -> bool:
+        """Whether the circuit breaker of any host may be in a pause."""
+        return self._now_ms() < self._paused_until_ms
+
+    def is_pause_lifted(self, effect_id: UUID, *, is_resend: bool = False) -> bool:
+        """Return whether only an operator's request lets an effect pass its host's circuit breaker."""
+        host = self._last_host_of(effect_id)
+        is_requested = host.probed_for < self.probe_request
+        return is_requested and self._planned_pause_s(host, is_resend=is_resend) > 0
+
+    async def needs_probe(self, effect_id: UUID) -> bool:
+        """Return whether the circuit breaker of an effect's host is open, after any probe in progress."""
+        host = self._last_host_of(effect_id)
+        if host.is_probing:
+            await host.freed.wait()  # the call has a timeout
+        return self._is_open(host)
 
     async def reserve_for_resend(self) -> bool:
         """Reserve capacity to retry an effect with an unknown outcome, ahead of first attempts.
@@ -158,6 +181,7 @@ class HostLimiter:
         if outcome is None:
             self._vacate(host, 1)
             return
+        host.probed_for = max(host.probed_for, (slot or self).probe_request)
         fields = {"api": self.api}
         if slot and host.name:  # the name may come from an argument, so the effect stands for it
             fields["effect_id"] = str(slot.effect_id)
@@ -179,6 +203,7 @@ class HostLimiter:
                 longest_s = max(longest_s, min(settings.breaker_review_max_s, outage_s))
             pause_s = longest_s * (0.5 + self._rng.random() / 2)
             host.resends_paused_until_ms = self._now_ms() + pause_s * 1000
+            self._paused_until_ms = max(self._paused_until_ms, host.resends_paused_until_ms)
             if slot is None or not slot.is_resend:
                 host.paused_until_ms = host.resends_paused_until_ms
             self._on_event("api.paused", {**fields, "seconds": pause_s})
@@ -242,10 +267,17 @@ class HostLimiter:
         """Discard the record of which host an effect called, once it needs no more attempts."""
         self._host_of.pop(effect_id, None)
 
+    def _last_host_of(self, effect_id: UUID) -> _Host:
+        return self._hosts.get(self._host_of.get(effect_id, ""), self._own_host)
+
     def _is_open(self, host: _Host) -> bool:
         return host.failures >= self._worker_settings.breaker_after
 
     def _pause_left_s(self, host: _Host, *, is_resend: bool) -> float:
+        is_requested = host.probed_for < self.probe_request
+        return 0.0 if is_requested else self._planned_pause_s(host, is_resend=is_resend)
+
+    def _planned_pause_s(self, host: _Host, *, is_resend: bool) -> float:
         until_ms = host.resends_paused_until_ms if is_resend else host.paused_until_ms
         return max(0.0, until_ms - self._now_ms()) / 1000 if self._is_open(host) else 0.0
 
@@ -299,6 +331,7 @@ class Slot:
     ) -> None:
         self.is_resend = is_resend
         self.effect_id = effect_id
+        self.probe_request = limiter.probe_request
         self.admit = admit
         self.wait_max_s = min(BUSY_WAIT_S, timeout_s / 10)
         self.host: _Host | None = None

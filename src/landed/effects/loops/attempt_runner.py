@@ -23,7 +23,6 @@ from itertools import count
 from typing import TYPE_CHECKING, Any, Final
 from uuid import UUID
 
-from msgspec.structs import replace
 from sqlalchemy import Connection, select
 
 from landed._internal.config import prepare_error
@@ -406,17 +405,13 @@ class AttemptRunner:
         assert effect is not None, (
             "an effect outlives its attempts and lookups by the retention period"
         )
-        delays = finished.delays
-        if (wait_s := getattr(outcome, "retry_after_s", None)) is not None:
-            wait_us = int(wait_s * 1_000_000)
-            delays = replace(delays, lookup_us=max(delays.lookup_us, wait_us))
         lookups.record_lookup(
             db,
             effect,
             finished.contract,
             Inconclusive(),
             evidence=lookups.Evidence(method=Method.RESEND, text=f"resend: {outcome_of(outcome)}"),
-            delays=delays,
+            delays=finished.delays,
         )
 
     # --- Resends after an unknown outcome

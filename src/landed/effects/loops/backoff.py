@@ -9,7 +9,7 @@ from landed.effects.store.state_changes import Delays
 from landed.worker.dispatch.context import WorkerContext
 
 
-def delays_of(context: WorkerContext, effect: EffectView) -> Delays:
+def delays_of(context: WorkerContext, effect: EffectView, *, is_early: bool = False) -> Delays:
     """Return the backoff delays before an effect's next retry and status lookup."""
     definition = effects_of(context.registry).definitions.get((effect.api, effect.function))
     settings = context.worker_settings
@@ -32,4 +32,6 @@ def delays_of(context: WorkerContext, effect: EffectView) -> Delays:
         )
         lookup_us = ceiling_us // 2 + context.rng.randint(0, ceiling_us - ceiling_us // 2)
     done_handlers = () if definition is None else tuple(sorted(definition.done_handlers))
-    return Delays(retry_us=retry_us, lookup_us=lookup_us, done_handlers=done_handlers)
+    return Delays(
+        retry_us=retry_us, lookup_us=lookup_us, done_handlers=done_handlers, is_early=is_early
+    )

@@ -19,6 +19,7 @@ from sqlalchemy import ColumnElement, exists, select
 from landed._internal.config import prepare_error
 from landed._internal.durations import to_seconds
 from landed._internal.instrumentation import continue_trace
+from landed._internal.process import cached_property
 from landed.db import lineage
 from landed.db.connection import AppConnection
 from landed.db.statements import StatementParts, exists_by_index
@@ -26,7 +27,7 @@ from landed.db.tables import effects, reconciliations, tasks
 from landed.effects.call.host_limits import BUSY_WAIT_S
 from landed.effects.effect import Effect, find_effect
 from landed.effects.loops.backoff import delays_of
-from landed.effects.loops.executor import UNDECLARED_US, ApiLoop, mismatch_of
+from landed.effects.loops.executor import UNDECLARED_US, WAIT_US, ApiLoop, mismatch_of
 from landed.effects.registry import EffectRegistry
 from landed.effects.rules.contracts import Contract
 from landed.effects.rules.states import (
@@ -42,7 +43,7 @@ from landed.effects.rules.states import (
     TombstoneOutcome,
 )
 from landed.effects.rules.transitions import certainty_of, final_absence
-from landed.effects.store import attempts, lookups, ordering, restores, state_changes
+from landed.effects.store import attempts, lookups, ordering, restores, state_changes, waits
 from landed.effects.store.attempts import sanitize
 from landed.effects.store.next_step import BEYOND_EVIDENCE, NextStep, can_look_up
 from landed.effects.store.records import (
@@ -83,6 +84,8 @@ class UnresolvedEffect:
     """
     newer_confirmed_us: int | None
     step: NextStep
+    is_early: bool
+    """An operator has brought the step forward."""
 
 
 class Reconciler(ApiLoop[claims.Claim]):
@@ -143,7 +146,10 @@ class Reconciler(ApiLoop[claims.Claim]):
         if step is NextStep.TOMBSTONE:
             await self._write_tombstone(unresolved, is_cancelling=is_cancelling)
             return
-        if step is NextStep.RESEND and await self._try_resend(claim, unresolved):
+        if step is NextStep.RESEND and await self._probe_or_resend(claim, unresolved):
+            return
+        if step is NextStep.RESEND and unresolved.is_early:
+            await context.database.transact(lambda db: waits.put_back(db, claim))
             return
         delays = delays_of(context, effect)
         await context.database.transact(
@@ -188,6 +194,7 @@ class Reconciler(ApiLoop[claims.Claim]):
             checked_us=now_us,
             newer_confirmed_us=ordering.newer_confirmed_us(db.conn, effect),
             step=step,
+            is_early=waits.is_early(claim, now_us),
         )
 
     # --- Lookup
@@ -270,7 +277,7 @@ class Reconciler(ApiLoop[claims.Claim]):
                 unresolved.contract,
                 outcome,
                 evidence=evidence,
-                delays=delays_of(worker_context, unresolved.effect),
+                delays=delays_of(worker_context, unresolved.effect, is_early=unresolved.is_early),
                 certainty=certainty,
                 keeps_lease=keeps_lease,
             )
@@ -283,10 +290,24 @@ class Reconciler(ApiLoop[claims.Claim]):
 
     # --- Retry with the same key
 
+    @cached_property
+    def _probe_lock(self) -> asyncio.Lock:
+        return asyncio.Lock()
+
+    async def _probe_or_resend(self, claim: claims.Claim, unresolved: UnresolvedEffect) -> bool:
+        """Call ``_try_resend``. After "Try now", effects wait for the probe, and not for a new backoff."""
+        effect_id = unresolved.effect.effect_id
+        is_requested = await self._read_probe_request() or unresolved.is_early
+        if is_requested and await self._hosts.needs_probe(effect_id):
+            async with self._probe_lock:
+                if await self._hosts.needs_probe(effect_id):
+                    return await self._try_resend(claim, unresolved)
+        return await self._try_resend(claim, unresolved)
+
     async def _try_resend(self, claim: claims.Claim, unresolved: UnresolvedEffect) -> bool:
         """Retry an effect whose outcome is unknown, using the same idempotency key.
 
-        It goes ahead of first attempts, because its key expires. Return ``False`` if no attempt could start.
+        It goes ahead of first attempts, because its key expires. Return ``False`` if it still has to be scheduled.
         """
         effect = unresolved.effect
         if not self._can_send(effect):
@@ -302,13 +323,19 @@ class Reconciler(ApiLoop[claims.Claim]):
             or self._hosts.paused_for_s(is_resend=True) is not None
         ):
             return False
-        if not await self._attempt_limits.wait_for_slots(claim, wait_max_s=BUSY_WAIT_S):
+        if self._hosts.is_pause_lifted(
+            effect.effect_id, is_resend=True
+        ) and await self.database.read(
+            lambda db: state_changes.may_be_last_attempt(db.conn, effect, unresolved.contract)
+        ):
             return False
+        if not await self._attempt_limits.wait_for_slots(claim, wait_max_s=BUSY_WAIT_S):
+            return await self._keep_early(claim, unresolved)
         # Wait longer than a lookup does, so that other lookups cannot starve the resend.
         permit = None if self._rate is None else await self._rate.wait_for_call(deadline_factor=2)
         if not self._can_send(effect) or not await self._hosts.reserve_for_resend():
             await self._runner.confirm_permit(permit, 0)
-            return False
+            return await self._keep_early(claim, unresolved)
         # The row may have changed since it was read. The start's conditions guard against that.
         lease = claim if self._attempt_limits.apply_to(claim) else None
         self.shutdown.timeout_max_s = max(
@@ -317,6 +344,12 @@ class Reconciler(ApiLoop[claims.Claim]):
         return await self._runner.resend(
             effect, unresolved.contract, unresolved.definition, permit=permit, lease=lease
         )
+
+    async def _keep_early(self, claim: claims.Claim, unresolved: UnresolvedEffect) -> bool:
+        """Let an early resend that has found no free slot try again shortly. Return whether it was one."""
+        if unresolved.is_early:
+            await self.database.transact(lambda db: claims.requeue(db, claim, delay_us=WAIT_US))
+        return unresolved.is_early
 
     def _can_send(self, effect: EffectView) -> bool:
         # A call that began during a shutdown could outlast the grace period.

@@ -104,9 +104,11 @@ def record_lookup(
     _store_check(db, effect, evidence, outcome, decision)
     if transition.kind is not TransitionKind.MOVE:
         if effect.state not in TERMINAL:
-            _count_check(db, effect, contract, evidence.method)
+            if keeps_lease or not delays.is_early:  # the lookup before a resend sets its backoff
+                _count_check(db, effect, contract, evidence.method)
             if not keeps_lease:
-                state_changes.schedule(db, effect.effect_id, contract, delays)
+                if evidence.method is not Method.RESEND:  # the attempt's end has scheduled it
+                    state_changes.schedule(db, effect.effect_id, contract, delays)
                 _escalate(db, effect.effect_id, contract, evidence.method, outcome, delays)
         return ReconciliationResult(effect.state, is_terminal=effect.state in TERMINAL)
     values: dict[str, object] = {"reason": None, "first_unknown_attempt": None, "lookup_count": 0}

@@ -19,6 +19,8 @@ UNRESOLVED: Final = (EffectState.UNKNOWN, EffectState.ACCEPTED)
 """The states of an effect that may have been executed, and has no attempt in progress."""
 BEYOND_EVIDENCE: Final = (EffectReason.BLOCKED_WRITE, EffectReason.ENQUEUED_AGAIN)
 """Reasons for which a lookup or a tombstone proves nothing, because it may concern a different write."""
+TRY_NOW: Final = "try-now"
+"""The operator's action that brings the next step forward. See ``waits.py``."""
 
 
 class NextStep(Enum):
@@ -152,11 +154,12 @@ def actions_of(effect: EffectView, now_us: int) -> tuple[str, ...]:
     may_send = not is_stopped(effect, now_us)
     if effect.is_contradicted:
         return ("acknowledge",) if step is NextStep.NOTHING else ("mark-succeeded",)
+    try_now = (TRY_NOW,) if step in (NextStep.SEND, NextStep.RESOLVE) else ()
     if effect.state in UNRESOLVED:
         if may_send and effect.reason == EffectReason.FUNCTION_ERROR:
-            return "retry", "mark-succeeded", "mark-failed", "discard"
+            return *try_now, "retry", "mark-succeeded", "mark-failed", "discard"
         mark_failed = "mark-failed" if may_send else "mark-failed-only"
-        return "mark-succeeded", mark_failed, "discard"
+        return *try_now, "mark-succeeded", mark_failed, "discard"
     if effect.state is EffectState.REJECTED:
         # A copy of an ordered effect would overwrite its successors.
         is_copyable = effect.erased_level == 0 and effect.order_key is None
@@ -166,4 +169,4 @@ def actions_of(effect: EffectView, now_us: int) -> tuple[str, ...]:
     else:
         may_retry = may_send and effect.state is not EffectState.PENDING
     ending = "accept" if effect.is_held else "discard"
-    return ("retry", ending) if may_retry else (ending,)
+    return (*try_now, "retry", ending) if may_retry else (ending,)

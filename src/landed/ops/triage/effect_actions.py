@@ -19,7 +19,7 @@ from landed.db.tables import effects, reconciliations
 from landed.effects.rules.contracts import Contract
 from landed.effects.rules.states import TERMINAL, Certainty, EffectReason, EffectState, Method
 from landed.effects.rules.transitions import EffectTrigger, TransitionKind, decide, situation_of
-from landed.effects.store import records, restores, state_changes
+from landed.effects.store import records, restores, state_changes, waits
 from landed.effects.store.records import (
     EFFECT,
     EffectView,
@@ -44,6 +44,36 @@ class EffectToChange(NamedTuple):
 Changes = dict[UUID, tuple[Details, Details]]
 """The state of each effect before and after an action, by its id."""
 Locked = Sequence[tuple[EffectView, EffectToChange]]
+
+
+def try_now(db: AppConnection, action: Action, effect_ids: list[UUID]) -> dict[UUID, str]:
+    """Bring the next step of effects forward. Skip those that do not allow it, and return their reasons."""
+    locked = records.locked_views(db, effect_ids)
+    obstacles = waits.find_obstacles(db, locked)
+    chosen = [effect for effect in locked if effect.effect_id not in obstacles]
+    waits.bring_forward(db, [effect.effect_id for effect in chosen])
+    for api in sorted({effect.api for effect in chosen}):
+        waits.request_probe(db, api)
+    record_items(
+        db,
+        action,
+        "effect.try_now",
+        {f"{EFFECT}/{effect.effect_id}": ({}, {}) for effect in chosen},
+    )
+    return obstacles
+
+
+def report_try_now(count: int, obstacles: dict[UUID, str]) -> str:
+    """Return what ``try_now`` has done with ``count`` effects.
+
+    Raises:
+        ActionRejectedError: It has skipped all of them.
+    """
+    reasons = " ".join(sorted(set(obstacles.values())))
+    if len(obstacles) == count:
+        raise ActionRejectedError(f"Nothing was changed. {reasons}")
+    skipped = f" Skipped {len(obstacles):,} of {count:,}: {reasons}" if obstacles else ""
+    return f"Landed is trying now. If that fails, it keeps trying as before.{skipped}"
 
 
 def retry(db: AppConnection, action: Action, *targets: EffectToChange) -> ActionResult:
