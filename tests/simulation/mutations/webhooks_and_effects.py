@@ -20,7 +20,15 @@ from landed.effects.loops.reconciler import Reconciler
 from landed.effects.rules import outcomes, transitions
 from landed.effects.rules.states import Ambiguous, NotExecuted, TombstoneWritten
 from landed.effects.rules.transitions import TABLE, EffectTrigger
-from landed.effects.store import attempts, lookups, next_step, ordering, records, state_changes
+from landed.effects.store import (
+    attempts,
+    lookups,
+    next_step,
+    ordering,
+    records,
+    state_changes,
+    waits,
+)
 from landed.idempotency.pending_writes import PendingWrites
 from landed.idempotency.records import KeyClaim
 from landed.inbox import (
@@ -693,3 +701,16 @@ def only_newest_conflict_kept(swap: Swap) -> None:
 def conflict_takes_first_type(swap: Swap) -> None:
     event = "replace(arrival.event, type=(existing or arrival.event).type)"
     swap.edit(receipts._quarantine_conflict, "disposition=hold", f"disposition=hold, event={event}")
+
+
+@_rule(
+    "Try now ends the retries no earlier", "the saved time is lost", "nothing_begins_out_of_time"
+)
+def try_now_uses_up_retries(swap: Swap) -> None:
+    sum_saved_us = swap.original(waits, "sum_saved_us")
+    swap(waits, "sum_saved_us", lambda _started_us: sum_saved_us(None))
+
+
+@_rule("Try now keeps a Retry-After", "it is not recorded", "nothing_begins_out_of_time")
+def try_now_ignores_retry_after(swap: Swap) -> None:
+    swap.edit(state_changes._plan_wait, "now_us + retry_after_us", "now_us")

@@ -11,6 +11,7 @@ from random import Random
 from typing import Any, Final
 
 from tests.simulation.shop.conflicts import add_conflicts
+from tests.simulation.shop.impatience import add_impatient_operator
 from tests.simulation.shop.outages import (
     add_database_outage,
     add_refused_repeats,
@@ -79,7 +80,8 @@ def generate(seed: int) -> Scenario:
     elif draw < 0.4:
         scenario = add_routine_events(scenario, rng)
     scenario = add_database_outage(add_refused_repeats(scenario))
-    return add_conflicts(add_superseded_writes(add_replayed_refusals(scenario)))
+    scenario = add_conflicts(add_superseded_writes(add_replayed_refusals(scenario)))
+    return add_impatient_operator(scenario)
 
 
 def _add_batches(scenario: Scenario) -> Scenario:

@@ -10,7 +10,7 @@ from itertools import combinations, pairwise, product
 from math import inf
 from typing import Any, Final
 
-from tests.simulation.shop import conflicts
+from tests.simulation.shop import conflicts, impatience
 from tests.simulation.shop.deployment import Deployment
 from tests.simulation.shop.history import Fact, Work
 from tests.simulation.shop.scenario import Order
@@ -33,7 +33,7 @@ INVARIANTS: Final = {
     "proven_refusal_is_final": "With `checks_key_first` or a replay, an expected refusal ends its effect while the key is remembered",
     "refusal_is_sent_once_more": "If a provider stores its refusals, a refused repeat is sent once more before it needs an operator, and only once",
     "superseded_write_ends": "With a fence and `latest_wins`, no unknown outcome waits for an operator after a newer success",
-    "nothing_begins_out_of_time": "No attempt begins before a delay, or after a cancel or deadline",
+    "nothing_begins_out_of_time": "No attempt begins before a delay, or after a cancel or deadline. Try now shortens neither a `Retry-After` nor the time until the last attempt",
     "paused_work_does_not_begin": "No attempt begins from two seconds after a pause until its end",
     "limits_are_kept": "All workers together keep to each `concurrency` and `rate_limit`",
     "order_is_kept": "Work with one ordering key takes effect in order, done functions included",
@@ -412,6 +412,7 @@ class Oracle:
         return (min if before else max)((fact.due_s or 0 for fact in facts), default=0)
 
     def _nothing_begins_out_of_time(self) -> Iterator[str]:
+        yield from impatience.find_early_attempts(self._history)
         for work in self._history.works("enqueued", "effect", "job"):
             enqueued = self._first("enqueued", work)
             restored = max((fact.number for fact in self._find("restored")), default=0)

@@ -15,6 +15,7 @@ from tests.simulation.shop.senders import can_handle
 Json = dict[str, Any]
 
 ACTIONS: Final = {
+    "try-now": "hurried",
     "retry": "retried",
     "retry-first": "retried",
     "mark-failed": "retried",
@@ -173,6 +174,7 @@ class Operator:
             for incident in (group, *group["members"])
             for option in incident["actions"]
             if not incident.get("progress")  # the page shows a progress bar instead of buttons
+            and option["action"] != "try-now"  # it has its own step
             and (incident["is_identified"] or incident["kind"] in _NO_TASK[2:])
             and (is_careless or self._is_justified(option, incident["works"]))
         ]
@@ -205,6 +207,34 @@ class Operator:
             else:
                 what = f"{action} of {item['work']}, which is {item['state']}"
                 self._history.fail("offered_action_works", f"{what}: {response}")
+
+    async def try_now(self, choice: int) -> None:
+        """Use Try now, which either works or says that it has changed nothing."""
+        for group in await self.incidents():
+            incident = (group, *group["members"])[choice % (1 + len(group["members"]))]
+            if "try-now" in [
+                option["action"] for option in incident["actions"]
+            ] and not incident.get("progress"):
+                body = {"action": "try-now", "version": incident["version"], "reason": "checked"}
+                status, response = await self._send(
+                    f"incidents/{incident['id']}", body, repeats=choice % 2 == 0
+                )
+                self._record_try(None, None if status == 200 else response["title"])
+        items = [
+            item for item in await self.activity() if item["work"] and item["work"].kind == "effect"
+        ]
+        unfinished = [item for item in items if item["state"] not in FINAL_STATES]
+        for item in (*unfinished[:4], *items[choice : choice + 1]):
+            words = "incidents", "resolve", item["id"], "try-now"
+            code, output = await self._deployment.run_command(*words)
+            self._record_try(item["work"], str(output) if code else None)
+            if code == 0 and item["state"] in FINAL_STATES:
+                self._history.fail("offered_action_works", f"try-now accepted {item}")
+
+    def _record_try(self, work: Work | None, refusal: str | None) -> None:
+        self._history.record(ACTIONS["try-now"], work, refusal=refusal)
+        if refusal and "Nothing was changed" not in refusal:
+            self._history.fail("offered_action_works", f"try-now of {work}: {refusal}")
 
     async def _cancel_function(self, name: str, *, repeats: bool) -> None:
         """Cancel a function's work. That must change exactly the items that offer to be cancelled alone."""

@@ -339,6 +339,9 @@ class Run:
     async def _operate(self, step: steps.Operate) -> None:
         await self._operator.operate(step)
 
+    async def _try_now(self, step: steps.TryNow) -> None:
+        await self._operator.try_now(step.choice)
+
     async def _command(self, *words: str, app: App | None = None) -> Any:
         code, output = await self._deployment.run_command(*words, app=app)
         assert code == 0, f"landed {' '.join(words)}: {output}"

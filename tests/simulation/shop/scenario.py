@@ -241,6 +241,13 @@ class Repair(Data):
 
 
 @data
+class TryNow(Data):
+    """Click each "Try now" of the dashboard, and run that command for some effects in any state."""
+
+    choice: int = 0
+
+
+@data
 class Operate(Data):
     """Take one of the actions that the dashboard offers."""
 

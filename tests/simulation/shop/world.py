@@ -30,6 +30,7 @@ LATE_S: Final = 200
 """The delay of a late request."""
 FINAL_AFTER_S: Final = LATE_S + LOOKUP_LAG_S + 1
 FREEZE_S: Final = 45
+RETRY_AFTER_S: Final = 40
 TRANSIT_S: Final = 0.02
 LONG_TASK_S: Final = 40
 """Longer than a lease, and than the timeout of an atomic function."""
@@ -168,6 +169,8 @@ class World:
         arriving = _Request(sent, request.headers.get("landed-fence"))
         if fault == "refuse":
             raise httpx.ConnectError(fault)
+        if fault == "throttle":
+            return httpx.Response(429, headers={"retry-after": str(RETRY_AFTER_S)})
         if fault in ("busy", "error"):
             return httpx.Response(429 if fault == "busy" else 503)
         if fault in ("proxy", "in_use"):
