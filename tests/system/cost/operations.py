@@ -71,6 +71,7 @@ COMMANDS = {
     "explain {tenant}account/42": "is at version",
     "cancel function refund --yes {why}": "Cancelled 1 ",
     "resume api bank {why}": "esumed",
+    "incidents resolve {tenant}order/81 try-now": "trying now",
     "pause source stripe {why}": "aused",
     "backfill stripe {deliveries} --approved-by bob --rate 100": "1 accepted",
     "replay stripe --since {start} --type order.returned --approved-by bob --rate 100": " replayed",
@@ -119,6 +120,7 @@ def add_subjects(shop: Shop) -> None:
     shop.enqueue(shop.label, "79")
     shop.drain("handle")
     shop.enqueue(shop.label, "80")
+    shop.enqueue(shop.notify, "81", "failing")
     shop.deliver("order.returned", "77")
     shop.request("POST", "/once")
     shop.credit("7")
