@@ -43,7 +43,7 @@ def test_the_third_lost_worker_opens_an_incident_that_a_success_closes(simulate,
         await asyncio.sleep(15)
         assert (await fleet.status(kind, 1)).state == "done"
         assert (await fleet.incidents(), fleet.count_incidents()) == ([], 1)
-        assert '"kind": "worker_lost"' in caplog.text
+        assert "has opened (worker_lost)" in caplog.text
 
     simulate(scenario)
 
