@@ -2,12 +2,14 @@
 
 import asyncio
 
+import httpx
 import pytest
 from sqlalchemy import create_engine, text
 from sqlalchemy.orm import Session, sessionmaker
 from sqlalchemy.pool import NullPool
 
 from landed import Landed, ReceivedEvent
+from tests.ops.test_retention import expire
 from tests.support.databases import APP_NAME
 from tests.support.sample_app import SampleApp, until
 
@@ -86,6 +88,26 @@ async def test_a_broken_handler_pages_once_for_all_its_event_types(app_db):
         await app.landed.worker(queues=["handle"]).run_until_idle()
         await app.deliver_pages()
     assert [(page["function"], page["count"]) for page in pages] == [("stripe.changed", 2)]
+
+
+async def test_a_failed_retry_pages_like_a_new_incident_and_retention_spares_its_group(app_db):
+    app, pages = SampleApp(app_db), []
+    app.landed.on_incident(pages.append)
+    app.responses = lambda request: httpx.Response(int(request.url.path[1:]))
+
+    @app.landed.effect(app.api, key="{status}")
+    def pay(api, status: int):
+        return api.post(f"/{status}")
+
+    async with app:
+        for status in 400, 404:
+            app.enqueue(pay, status)
+            await app.work()
+        await app.deliver_pages()
+        expire(app_db, days=400)
+        assert await app.resolve((await app.incidents())[0], "retry") == 200
+        await app.deliver_pages(after=3600)
+    assert [(page["status_code"], page["others"]) for page in pages] == [(404, 1), (400, 1)]
 
 
 async def test_an_incident_that_opens_during_the_hooks_call_gets_the_next_page(shop):

@@ -55,6 +55,7 @@ from landed.inbox.registry import sources_of
 from landed.ops.data.erasure import erase_effect_payloads
 from landed.worker.definitions.registry import Registry
 from landed.worker.store import tasks
+from landed.worker.store.alerts import is_open_member
 from landed.worker.store.incidents import IS_OPEN
 
 DAY_S: Final = 86_400
@@ -82,7 +83,7 @@ POLICIES: Final[Mapping[str, str]] = {
     "finished_tasks": f"{_FINISHED}; leaves a marker if it has a key or a handler enqueued it",
     "tasks": "deleted when its work finishes",
     "incidents": "deleted with its subject, once it has been closed for the retention period",
-    "alerts": "deleted when the retention period has passed since it last changed",
+    "alerts": "deleted when the retention period has passed since it last changed, unless its incident is open",
     "markers": "permanent; one row per deleted event, effect or job",
     "idempotency_keys": "reduced to a marker after response_ttl, unless unknown; one row per request",
     "order_heads": _ORDERING,
@@ -346,7 +347,7 @@ def _delete_incidents(batch: _Batch) -> int:
 
 
 def _delete_alerts(batch: _Batch) -> int:
-    is_old = alerts.c.last_at <= batch.before_us
+    is_old = (alerts.c.last_at <= batch.before_us) & ~is_open_member()
     rows = batch.lock(batch.oldest(alerts.c.last_at), [alerts.c.dedupe_key], is_old)
     batch.delete([row.dedupe_key for row in rows], alerts.c.dedupe_key)
     return len(rows)

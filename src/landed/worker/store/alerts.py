@@ -10,13 +10,13 @@ incident gets an alert for the next page.
 The columns of the table ``alerts`` date from 0.2.0. ``last_at`` is when a row was last used. There are
 three kinds of rows:
 
-=====================  ===========================  =========================================
+=====================  ===========================  ===========================================
 ``dedupe_key``         ``first_at``                 ``count``
-=====================  ===========================  =========================================
+=====================  ===========================  ===========================================
 ``GROUP``              When it may page again       The id of its latest page, or 0
-``GROUP/incident/ID``  When the incident opened     Not used
+``GROUP/incident/ID``  When the incident opened     The previous page's id + 1, if it is urgent
 ``GROUP/hook/NAME``    Not used                     The id of the latest page that it accepted
-=====================  ===========================  =========================================
+=====================  ===========================  ===========================================
 """
 
 from __future__ import annotations
@@ -53,7 +53,10 @@ REMINDER_US: Final = 4 * INTERVAL_US
 _ATTEMPT_US: Final = 30_000_000
 """Longer than the timeout of one attempt to deliver a page, so that the next page does not overlap it."""
 _WAITING_MAX: Final = 10
-"""Further incidents share the waiting alerts of their group. A worker of 0.2.0 would page for each."""
+"""Further incidents without a cause, such as undelivered messages, share the waiting alerts of their group.
+
+A worker of 0.2.0 would page for each.
+"""
 _EXAMINED_MAX: Final = 10_000
 _LOG: Final = logging.getLogger("landed.incidents")
 
@@ -87,21 +90,26 @@ class Page(NamedTuple):
     group: str
     id: int
     incident_ids: Sequence[str]
-    """The group's open incidents, newest first."""
+    """The group's open incidents: the urgent ones since its last page, and then the others, each newest first."""
     accepted_by: Sequence[str]
     """The hooks that have accepted it in an earlier attempt."""
 
 
-def schedule(db: AppConnection, alert: Alert, new_ids: Sequence[UUID]) -> None:
-    """Request a page for a new incident, or a reminder if its rows ``new_ids`` have joined an open one."""
+def schedule(
+    db: AppConnection, alert: Alert, new_ids: Sequence[UUID] | None, *, is_urgent: bool
+) -> None:
+    """Request a page for a new incident, or a reminder if its rows ``new_ids`` have joined an open one.
+
+    Without ``new_ids``, it counts as new. The next page prefers an incident that ``is_urgent`` to newer ones.
+    """
     group = _LOCK.execute(db, dedupe_key=alert.group).one()
     key = f"{alert.group}/incident/{alert.incident_id}"
-    has_joined = _WAS_OPEN.execute(
-        db.conn, key=key, cause=alert.incident_id, ids=[*new_ids]
-    ).scalar()
+    has_joined = (
+        new_ids and _WAS_OPEN.execute(db.conn, cause=alert.incident_id, ids=[*new_ids]).scalar()
+    )
     _LOCK.execute(db, dedupe_key=key).one()
     if not has_joined:
-        _update(db, key, first_at=group.now_us)
+        _update(db, key, first_at=group.now_us, count=group.page_id + 1 if is_urgent else 0)
     due_us = max(group.now_us + (REMINDER_US if has_joined else WAIT_US), group.quiet_until)
     if _enqueue(db, replace(alert, after_page=group.page_id), due_us) and not has_joined:
         _LOG.warning(
@@ -118,7 +126,8 @@ def _enqueue(db: AppConnection, alert: Alert, due_us: int) -> bool:
     digest = _hash(f"{alert.group}/{alert.after_page}")
     keys = _FIND_WAITING.execute(db.conn, digest=digest, due_us=due_us).scalars().all()
     prefix = f"{alert.incident_id}/"
-    if len(keys) >= _WAITING_MAX or any(key.startswith(prefix) for key in keys):
+    is_flood = not alert.cause and len(keys) >= _WAITING_MAX
+    if is_flood or any(key.startswith(prefix) for key in keys):
         return False
     task = tasks.NewTask(
         kind="alert",
@@ -184,11 +193,20 @@ def is_incident_open(conn: Connection, incident_id: str) -> bool:
     return conn.scalar(select(_oldest_row_us(incident_id))) is not None
 
 
+def is_open_member() -> ColumnElement[bool]:
+    """Return the condition that a row of ``alerts`` is that of an open incident, in any group."""
+    incident_id, _ = _select_names(_hash(""), "incident")
+    return _oldest_row_us(incident_id).is_not(None)
+
+
 def _find_open(db: AppConnection, alert: Alert) -> list[str]:
-    """Remove the closed incidents from an alert's group, and return the others, newest first."""
+    """Remove the closed incidents from an alert's group, and return the others in the order of a ``Page``."""
     incident_id, is_member = _select_names(alert.group, "incident")
-    db.conn.execute(delete(alerts).where(is_member, _oldest_row_us(incident_id).is_(None)))
-    members = select(incident_id).where(is_member).order_by(alerts.c.first_at.desc())
+    db.conn.execute(delete(alerts).where(is_member, ~is_open_member()))
+    is_urgent = alerts.c.count == (alert.after_page or 0) + 1
+    members = (
+        select(incident_id).where(is_member).order_by(is_urgent.desc(), alerts.c.first_at.desc())
+    )
     if incident_ids := list(db.conn.scalars(members.limit(_EXAMINED_MAX))):
         return incident_ids
     # 0.2.0 stores no members.
@@ -234,9 +252,7 @@ def _build_lock(parts: StatementParts) -> Executable:
 
 def _build_was_open(parts: StatementParts) -> Executable:
     is_earlier = ~parts.among(incidents.c.incident_id, "ids")
-    # The time excludes a row that a failed retry has just moved here from another incident.
-    was_open = _oldest_row_us(parts["cause"], is_earlier) <= alerts.c.last_at
-    return select(was_open).where(alerts.c.dedupe_key == parts["key"])
+    return select(_oldest_row_us(parts["cause"], is_earlier).is_not(None))
 
 
 def _build_find_waiting(parts: StatementParts) -> Executable:
@@ -250,5 +266,5 @@ def _build_find_waiting(parts: StatementParts) -> Executable:
 
 
 _LOCK: Final = Prepared(_build_lock, dedupe_key=TEXT)
-_WAS_OPEN: Final = Prepared(_build_was_open, key=TEXT, cause=TEXT)
+_WAS_OPEN: Final = Prepared(_build_was_open, cause=TEXT)
 _FIND_WAITING: Final = Prepared(_build_find_waiting, digest=TEXT, due_us=NUMBER)
