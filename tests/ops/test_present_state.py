@@ -14,7 +14,7 @@ from sqlalchemy import update
 from sqlalchemy.orm import Session
 
 from landed import Landed, NotFound, Operator, Tenants
-from landed.db.tables import attempts, lineage, tasks
+from landed.db.tables import attempts, effects, lineage, reconciliations, tasks
 from landed.outbox import NotDelivered
 from tests.effects.test_next_step import DAY, Shop
 from tests.ops.test_finding_work import cli  # noqa: F401  # a fixture
@@ -82,6 +82,14 @@ async def retry_until(shop, count):
     for _ in range(count + 1):
         if (made := min(work["attempts"] for work in await list_states(shop))) >= count:
             return made
+        if made > 20:  # an outage of ten minutes, which opens an incident
+            with shop.db.engine.begin() as conn:
+                for at in (
+                    *attempts.c["started_at", "ended_at"],
+                    reconciliations.c.checked_at,
+                    effects.c.key_known_since,
+                ):
+                    conn.execute(update(at.table).values({at: at - 600_000_000}))
         await shop.retry()
     raise AssertionError(f"only {made} attempts")
 
@@ -99,8 +107,11 @@ async def test_thirty_failed_attempts_fit_in_sixty_lines(app_db, cli, kinds):
     output = await cli("explain order/1")
     top, _, history = output.partition("\n\n")
     assert len(output.splitlines()) <= 60
+    assert len(incidents) == len(starts)
     assert f"attempts: {count}\n" in top
-    pattern = r"last error: .*(50\d|it is down).*\n +next: .*a worker (runs|resends) it (at|now)"
+    pattern = (
+        r"last error: .*(50\d|it is down).*\n +next: .*a worker (runs|resends) it (at|as soon)"
+    )
     assert len(re.findall(pattern, top)) == history.count(" in attempts 1") == len(starts)
     assert ("with 502, 503, 504" in history) == ("effect" in kinds)
     labels = [option["label"] for incident in incidents for option in incident["actions"]]
@@ -189,7 +200,7 @@ async def test_work_behind_its_order_key_has_no_next_try(app_db, kind):
                 id = stock.publish(db, "sold", {}, key="1")
             subjects.append(f"order/1/{revision}" if kind == "effect" else str(id))
         (first,), (second,) = [await list_states(shop, subject) for subject in subjects]
-    assert first["next"].endswith("a worker runs it now")
+    assert first["next"].endswith("a worker runs it as soon as it has room")
     assert second["next"] == "it waits for earlier work with its order key"
 
 
@@ -302,3 +313,34 @@ async def test_explain_does_not_print_the_error_of_another_tenant_in_the_inciden
     assert "last error: KeyError: 'acme'" in output
     assert "Retry all 2" in output
     assert "globex" not in output
+
+
+@pytest.mark.slow
+async def test_the_first_error_and_the_applications_frames_stay_visible(app_db, cli):
+    shop, urls = Shop(app_db), iter(["http://a:first"])
+
+    @shop.landed.job(key="{order}")
+    def ship(db: Session, order: int):
+        httpx.URL(next(urls, "http://a:later"))
+
+    async with shop:
+        shop.enqueue(ship, 1)
+        await retry_until(shop, 4)
+    output = await cli("explain order/1")
+    assert "Invalid port: 'first'" in output
+    assert re.findall(r'File ".*, in (\w+)', output) == ["ship"]
+
+
+@pytest.mark.slow
+async def test_the_heading_and_the_history_show_when_an_operator_becomes_necessary(app_db, cli):
+    shop = Shop(app_db, idempotency_ttl=DAY)
+    start = add_failing(shop, "effect")
+    async with shop:
+        await start()
+        await retry_until(shop, 30)
+        assert (await find(shop, "order/1"))["status"] == "has an open incident"
+        shop.responses = lambda _: httpx.Response(400)
+        await shop.retry(30)
+    output = await cli("explain order/1")
+    assert output.startswith("order/1 needs an operator")
+    assert re.findall(r"incident was (\w+)", output)[-2:] == ["closed", "opened"]

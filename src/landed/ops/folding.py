@@ -28,10 +28,21 @@ def fold(lines: Sequence[TimelineEntry]) -> tuple[TimelineEntry, ...]:
             start = periods.setdefault(repeat, period) if repeat.attempt_no else period
             groups[start, repeat.owner, repeat.outcome].append(index)
     shown = dict(enumerate(lines))
-    for indexes in groups.values():
+    for group in groups.values():
+        indexes = _omit_other_first_error(lines, group)
         if sum(not lines[index].is_attached for index in indexes) > 1:
             shown[indexes[0]] = _summarize([shown.pop(index) for index in indexes])
     return tuple(shown[index] for index in sorted(shown))
+
+
+def _omit_other_first_error(lines: Sequence[TimelineEntry], indexes: list[int]) -> list[int]:
+    """Leave out the first attempt if only its error's message differs from the last. It may be the root cause."""
+    first, last = lines[indexes[0]].repeat, lines[indexes[-1]].repeat
+    if not (first and last and first.attempt_no == 1 and first.error_kind == last.error_kind):
+        return indexes
+    own = [index for index in indexes if lines[index].repeat == first]
+    is_same = lines[own[-1]].detail == lines[indexes[-1]].detail
+    return [index for index in indexes if is_same or index not in own]
 
 
 def _summarize(lines: Sequence[TimelineEntry]) -> TimelineEntry:

@@ -22,6 +22,7 @@ from landed.worker.store.blocking import HAS_PREDECESSOR
 
 OPERATOR_DECIDES: Final = "an operator decides"
 _BEHIND_KEY: Final = "it waits for earlier work with its order key"
+_SILENT_WORKER: Final = "its worker has stopped responding, so it waits for a takeover"
 _Next = tuple[str, int | None]
 """The values of ``PresentState.next`` and ``next_at_us``."""
 
@@ -66,8 +67,10 @@ class StateReader:
         upcoming: _Next
         if entry["state"] == "parked":
             state, upcoming = "failed", (OPERATOR_DECIDES, None)
-        elif entry["run_lock"] is not None or (entry["lease_until"] or 0) > self._now_us:
+        elif (entry["lease_until"] or 0) > self._now_us:
             state, upcoming = "running", ("the end of this attempt", None)
+        elif entry["run_lock"] is not None:
+            state, upcoming = "running", (_SILENT_WORKER, None)
         elif pause := self._describe_pause(entry["queue"], entry["function"]):
             upcoming = pause, None
         elif entry["order_key"] is not None and entry["task_id"] in self._blocked_ids:
@@ -110,7 +113,8 @@ class StateReader:
         has_lookup = contract is not None and can_look_up(effect, contract)
         is_manual = step in (NextStep.NOTHING, NextStep.PARK, NextStep.REVIEW)
         if step is NextStep.AWAIT_ATTEMPT:
-            return "the response or a timeout", None
+            is_overdue = (effect.send_deadline or 0) < self._now_us
+            return _SILENT_WORKER if is_overdue else "the response or a timeout", None
         if is_manual and not has_lookup:
             return OPERATOR_DECIDES, None
         if self._are_effects_paused:
@@ -130,7 +134,7 @@ class StateReader:
     def _schedule(self, text: str, at_us: int | None) -> _Next:
         if at_us is None:
             return OPERATOR_DECIDES, None
-        return (text, at_us) if at_us > self._now_us else (f"{text} now", None)
+        return (text, at_us) if at_us > self._now_us else (f"{text} as soon as it has room", None)
 
     def _describe_pause(self, queue: str, function: str) -> str:
         for scope, aliases in self._paused_scopes.items():

@@ -26,6 +26,7 @@ from landed.effects.rules.contracts import idempotency_key
 from landed.effects.store.records import EFFECT
 from landed.inbox.receipts import RECEIPT
 from landed.ops.folding import fold
+from landed.ops.present_state import OPERATOR_DECIDES
 from landed.ops.timeline import (
     MANUAL_REVIEW,
     SEARCH_MAX,
@@ -73,9 +74,13 @@ class SubjectTimeline:
 
     @property
     def status(self) -> str:
-        """``needs an operator``, ``is waiting``, or nothing. Only the application knows an order's state."""
-        if any(step.waits_for == MANUAL_REVIEW for step in self.steps):
-            return "needs an operator"
+        """Whether it needs an operator, has an incident or is waiting. Only the application knows an order's state."""
+        if reported := [step for step in self.steps if step.waits_for == MANUAL_REVIEW]:
+            is_still_tried = all(
+                step.unfinished and not any(OPERATOR_DECIDES in one.next for one in step.unfinished)
+                for step in reported
+            )
+            return "has an open incident" if is_still_tried else "needs an operator"
         return "is waiting" if any(step.unfinished for step in self.steps) else ""
 
 

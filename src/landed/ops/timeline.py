@@ -584,7 +584,7 @@ class _TimelineLoader:
     def _describe_next_step(
         self, id: UUID, task_rows: Sequence[RowMapping], unfinished: Sequence[PresentState]
     ) -> str:
-        """Describe the next step for an event, effect or job, such as "a worker runs it now"."""
+        """Describe the next step for an event, effect or job, such as "a worker runs it"."""
         if any(map(self._has_open_incident, [id, *(row["task_id"] for row in task_rows)])):
             return MANUAL_REVIEW
         first = min(unfinished, key=lambda state: state.next_at_us or 0, default=None)
@@ -596,8 +596,10 @@ class _TimelineLoader:
             opened = TimelineEntry(
                 row["opened_at"], "An incident was opened", row["description"], BAD
             )
-            lines.append(opened._replace(repeat=Repeat(id, f"incident {row['kind']}")))
-            if row["closed_at"] is not None:
+            if row["closed_at"] is None:  # folded, it would come before an earlier one's end
+                lines.append(opened)
+            else:
+                lines.append(opened._replace(repeat=Repeat(id, f"incident {row['kind']}")))
                 by = f"{row['closed_by']}: {row['resolution_note']}"
                 text = "The incident was closed"
                 lines.append(TimelineEntry(row["closed_at"], text, by, GOOD, repeat=Repeat(id, by)))
