@@ -144,6 +144,12 @@ if __name__ == "__main__":
 """
 
 
+MAKE_ALERTS_DUE = """
+import sqlite3
+sqlite3.connect("shop.sqlite").executescript("UPDATE landed_tasks SET ready_at = 1 WHERE kind = 'alert'")
+"""
+
+
 def test_failures_and_incidents_of_a_worker_reach_sentry(tmp_path):
     pytest.importorskip("sentry_sdk")
     bodies = []
@@ -162,7 +168,8 @@ def test_failures_and_incidents_of_a_worker_reach_sentry(tmp_path):
         threading.Thread(target=server.serve_forever, daemon=True).start()
         dsn = f"http://key@127.0.0.1:{server.server_port}/1"
         env = os.environ | {"SENTRY_DSN": dsn, "NO_PROXY": "127.0.0.1"}
-        for words in (["shop.py"], ["-m", "landed", "worker", "shop:landed", "--once"]):
+        worker = ["-m", "landed", "worker", "shop:landed", "--once"]
+        for words in (["shop.py"], worker, ["-c", MAKE_ALERTS_DUE], worker):
             subprocess.run(
                 [sys.executable, *words], input=b"7 Elm Street", env=env, check=True, timeout=120
             )

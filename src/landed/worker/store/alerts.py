@@ -37,6 +37,7 @@ from sqlalchemy import (
     func,
     literal,
     select,
+    union_all,
     update,
 )
 
@@ -58,6 +59,7 @@ _WAITING_MAX: Final = 10
 A worker of 0.2.0 would page for each.
 """
 _EXAMINED_MAX: Final = 10_000
+_SAMPLED_MAX: Final = 100
 _LOG: Final = logging.getLogger("landed.incidents")
 
 
@@ -123,11 +125,10 @@ def schedule(
 
 def _enqueue(db: AppConnection, alert: Alert, due_us: int) -> bool:
     """Add an alert to its locked group. Return ``False`` if a waiting one is enough."""
-    digest = _hash(f"{alert.group}/{alert.after_page}")
+    digest = _hash(f"{alert.group}/{alert.after_page}/{alert.cause}")
     keys = _FIND_WAITING.execute(db.conn, digest=digest, due_us=due_us).scalars().all()
     prefix = f"{alert.incident_id}/"
-    is_flood = not alert.cause and len(keys) >= _WAITING_MAX
-    if is_flood or any(key.startswith(prefix) for key in keys):
+    if len(keys) == _WAITING_MAX or any(key.startswith(prefix) for key in keys):
         return False
     task = tasks.NewTask(
         kind="alert",
@@ -180,12 +181,14 @@ def record_accepted(db: AppConnection, page: Page, hook: str) -> None:
 def overdue_us(db: AppConnection) -> int:
     """Return for how many microseconds the oldest undelivered alert has been due, or 0."""
     columns = tables.tasks.c
-    query = select(func.coalesce(columns.not_before, columns.created_at).label("due")).where(
-        columns.kind == "alert", columns.function == "alerts", columns.state.is_not(None)
-    )
-    # The order of an index, so that it is used even if most tasks are alerts.
-    ordered = query.order_by(columns.state, columns.task_id).limit(_EXAMINED_MAX).subquery()
-    return max(0, int(db.conn.scalar(select(db.now - func.min(ordered.c.due))) or 0))
+    due = select(func.coalesce(columns.not_before, columns.created_at).label("due"))
+    due = due.where(columns.function == "alerts").limit(_SAMPLED_MAX)
+    # The oldest may all be postponed, and a failing one may not be among the next.
+    oldest = due.where(columns.kind == "alert", columns.state.is_not(None))
+    upcoming = due.where(columns.queue == QUEUE)
+    samples = oldest.order_by(columns.state, columns.task_id), upcoming.order_by(columns.ready_at)
+    rows = union_all(*(select(sample.subquery()) for sample in samples)).subquery()
+    return max(0, int(db.conn.scalar(select(db.now - func.min(rows.c.due))) or 0))
 
 
 def is_incident_open(conn: Connection, incident_id: str) -> bool:
@@ -257,11 +260,18 @@ def _build_was_open(parts: StatementParts) -> Executable:
 
 def _build_find_waiting(parts: StatementParts) -> Executable:
     columns = tables.tasks.c
-    return select(columns.key).where(
-        columns.cause_digest == parts["digest"],
-        columns.ready_at <= parts["due_us"],
-        columns.lease_token.is_(None),  # a claimed alert may already have found its group closed
-        parts.with_fresh_plan("digest"),
+    return (
+        select(columns.key)
+        .where(
+            columns.cause_digest.between(parts["digest"], parts["digest"]),
+            columns.ready_at <= parts["due_us"],
+            columns.lease_token.is_(
+                None
+            ),  # a claimed alert may already have found its group closed
+            parts.with_fresh_plan("digest"),
+        )
+        .order_by(columns.cause_digest)  # selects its index, as in `_oldest_row_us`
+        .limit(_WAITING_MAX)
     )
 
 
