@@ -146,10 +146,15 @@ async def test_a_click_probes_once_and_then_finishes_the_whole_incident(
         assert incident["count"] == 4
         assert incident["actions"][0] == {"action": "try-now", "label": "Try now", "main": True}
         due = select(tasks.c.task_id, tasks.c.ready_at).where(tasks.c.kind == "effect")
-        stored, planned = app_db.rows(select(incidents)), app_db.rows(due)
-        assert await shop.try_now(incident["id"]) == 1
+        stored = app_db.rows(select(incidents))
+        planned = {(id, at_us - 6_000_000) for id, at_us in app_db.rows(due)}
+        shop.requested.clear()
+        for _ in range(2):
+            await shop.try_now(incident["id"])
+            await shop.wait(3)
+        assert len({sent.url for sent in shop.requested}) == len(shop.requested) == 2
         assert app_db.rows(select(incidents)) == stored
-        assert len({*planned} & {*app_db.rows(due)}) == 3, "the others keep their time"
+        assert len(planned & {*app_db.rows(due)}) == 2, "the others keep their time"
 
         async def succeed_after_all_lookups(_request):
             await until(lambda: app_db.count(reconciliations) >= checks + 4)
@@ -158,7 +163,8 @@ async def test_a_click_probes_once_and_then_finishes_the_whole_incident(
         checks = app_db.count(reconciliations)
         shop.requested.clear()
         shop.responses = respond(200) if is_sync else succeed_after_all_lookups
-        assert await shop.resolve(incident, "try-now", reason="") == 200
+        await shop.command("incidents", "resolve", incident["id"], "try-now")
+        await shop.wait(3)
         assert sorted(sent.url.path for sent in shop.requested) == ["/1", "/2", "/3", "/4"]
         assert await shop.incidents() == []
         actions = {row.action for row in app_db.rows(select(audit_log))}
@@ -335,3 +341,26 @@ async def test_wrong_credentials_offer_it_first_but_not_to_a_read_only_operator(
         await shop.work()
         assert (response.status_code, len(await shop.incidents())) == (403, 1)
         assert (await shop.resolve(incident, "try-now"), await shop.incidents()) == (200, [])
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("retries", [2, 9])
+async def test_a_failed_click_leaves_an_attempt_before_the_deadline(app_db, capsys, retries):
+    shop = Outage(app_db, capsys, retries=retries)
+    shop.responses = refuse
+    async with shop.after_first_attempts(deadline=1.9 * BACKOFF_S):
+        assert await shop.try_now() == 1
+        shop.responses = respond(200)
+        await shop.wait(1.9 * BACKOFF_S - 20)
+        assert (await shop.charge.get(1)).succeeded
+
+
+@pytest.mark.slow
+@on_sqlite
+async def test_an_early_lookup_risks_no_other_effect_as_a_probe(app_db, capsys):
+    shop = Outage(app_db, capsys, has_keys=False)
+    shop.charge.lookup(lambda api, order, account=0: NotFound())
+    async with shop.after_first_attempts(6):
+        shop.enqueue(shop.charge, 7)
+        assert await shop.try_now() == 0
+        assert await shop.try_now("order/7") == 1

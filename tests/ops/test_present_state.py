@@ -334,13 +334,14 @@ async def test_the_first_error_and_the_applications_frames_stay_visible(app_db, 
 @pytest.mark.slow
 async def test_the_heading_and_the_history_show_when_an_operator_becomes_necessary(app_db, cli):
     shop = Shop(app_db, idempotency_ttl=DAY)
-    start = add_failing(shop, "effect")
+    charge = shop.effect()
+    shop.responses = lambda _: httpx.Response(503)
     async with shop:
-        await start()
+        shop.enqueue(charge, 1)
         await retry_until(shop, 30)
         assert (await find(shop, "order/1"))["status"] == "has an open incident"
         shop.responses = lambda _: httpx.Response(400)
-        await shop.retry(30)
+        await shop.retry(3)
     output = await cli("explain order/1")
     assert output.startswith("order/1 needs an operator")
     assert re.findall(r"incident was (\w+)", output)[-2:] == ["closed", "opened"]

@@ -58,6 +58,7 @@ class _Host:
     is_probing: bool = False
     probed_for: int = 0
     """The operator's request for a probe that a call has already served."""
+    probe_lock: asyncio.Lock = field(default_factory=asyncio.Lock)
     freed: asyncio.Event = field(default_factory=asyncio.Event)
 
 
@@ -112,6 +113,10 @@ class HostLimiter:
         host = self._last_host_of(effect_id)
         is_requested = host.probed_for < self.probe_request
         return is_requested and self._planned_pause_s(host, is_resend=is_resend) > 0
+
+    def get_probe_lock(self, effect_id: UUID) -> asyncio.Lock:
+        """Return the lock that a resend holds while it probes its host for an operator."""
+        return self._last_host_of(effect_id).probe_lock
 
     async def needs_probe(self, effect_id: UUID) -> bool:
         """Return whether the circuit breaker of an effect's host is open, after any probe in progress."""

@@ -19,7 +19,6 @@ from sqlalchemy import ColumnElement, exists, select
 from landed._internal.config import prepare_error
 from landed._internal.durations import to_seconds
 from landed._internal.instrumentation import continue_trace
-from landed._internal.process import cached_property
 from landed.db import lineage
 from landed.db.connection import AppConnection
 from landed.db.statements import StatementParts, exists_by_index
@@ -290,16 +289,12 @@ class Reconciler(ApiLoop[claims.Claim]):
 
     # --- Retry with the same key
 
-    @cached_property
-    def _probe_lock(self) -> asyncio.Lock:
-        return asyncio.Lock()
-
     async def _probe_or_resend(self, claim: claims.Claim, unresolved: UnresolvedEffect) -> bool:
         """Call ``_try_resend``. After "Try now", effects wait for the probe, and not for a new backoff."""
         effect_id = unresolved.effect.effect_id
         is_requested = await self._read_probe_request() or unresolved.is_early
         if is_requested and await self._hosts.needs_probe(effect_id):
-            async with self._probe_lock:
+            async with self._hosts.get_probe_lock(effect_id):
                 if await self._hosts.needs_probe(effect_id):
                     return await self._try_resend(claim, unresolved)
         return await self._try_resend(claim, unresolved)

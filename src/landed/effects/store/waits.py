@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 from enum import StrEnum
+from functools import cache, partial
 from typing import Any, Final
 from uuid import UUID
 
@@ -15,9 +16,10 @@ from sqlalchemy import ColumnElement, Row, case, func, select, update
 
 from landed.db import key_values
 from landed.db.connection import AppConnection
-from landed.db.tables import tasks
+from landed.db.tables import lineage, tasks
+from landed.effects.rules.transitions import absence_final_us
 from landed.effects.store.next_step import NextStep, next_step
-from landed.effects.store.records import EffectView
+from landed.effects.store.records import EffectView, load
 from landed.worker.store.claims import Claim
 from landed.worker.store.pauses import read_pauses, scope_of
 from landed.worker.store.tasks import NO_LEASE
@@ -30,6 +32,8 @@ _PLANNED_AT: Final = tasks.c.triggered_at
 _SAVED_US: Final = tasks.c.delay_us
 """By how much all attempts so far were brought forward."""
 
+_HEAD_START_US: Final = 3_000_000
+"""An effect whose early attempt has failed goes later, so that bad data cannot take every probe."""
 _PROBE: Final = "probe/"
 _PROBE_VALID_US: Final = 60_000_000
 """An older request says nothing about the present outage."""
@@ -94,6 +98,9 @@ def find_obstacles(db: AppConnection, effects: Sequence[EffectView]) -> dict[UUI
         _KIND.label("wait"),
     ).where(tasks.c.task_id.in_([effect.effect_id for effect in effects]))
     rows = {row.task_id: row for row in db.conn.execute(query)}
+    if effects and db.conn.scalar(select(lineage.c.is_paused)):
+        reason = "A restore or a switchover has paused all effects."
+        return {effect.effect_id: reason for effect in effects}
     paused = read_pauses(db.conn)
     now_us = db.now_us()
     return {
@@ -125,10 +132,13 @@ def _find_obstacle(
 
 def bring_forward(db: AppConnection, effect_ids: Collection[UUID]) -> None:
     """Make locked effects that have no obstacle due now, or when their ``Retry-After`` ends."""
-    due_us = case((db.now < _RETRY_AFTER, _RETRY_AFTER), else_=db.now)
+    is_chosen = tasks.c.task_id.in_(effect_ids)
+    least_us = db.conn.scalar(select(func.min(sum_saved_us(None))).where(is_chosen)) or 0
+    start_us = db.now + case((least_us < _SAVED_US, _HEAD_START_US), else_=0)
+    due_us = case((start_us < _RETRY_AFTER, _RETRY_AFTER), else_=start_us)
     db.conn.execute(
         update(tasks)
-        .where(tasks.c.task_id.in_(effect_ids), tasks.c.ready_at > due_us)
+        .where(is_chosen, tasks.c.ready_at > due_us)
         .values(
             {tasks.c.ready_at: due_us, _PLANNED_AT: func.coalesce(_PLANNED_AT, tasks.c.ready_at)}
         )
@@ -149,9 +159,22 @@ def is_early(claim: Claim, now_us: int) -> bool:
 # --- Circuit breakers, which are in each worker's memory
 
 
-def request_probe(db: AppConnection, api: str) -> None:
-    """Ask every worker to let one call pass each circuit breaker of an API."""
-    key_values.write(db.conn, _PROBE + api, str(db.now_us()))
+def request_probes(db: AppConnection, effects: Sequence[EffectView]) -> None:
+    """Ask every worker to let one call pass each circuit breaker of the APIs to which these effects may be sent.
+
+    For an effect that is only looked up, the probe would be another one, whose outcome could become unknown too.
+    """
+    now_us = db.now_us()
+    load_contract = cache(partial(load, db.conn))
+    apis = {
+        effect.api
+        for effect in effects
+        if (contract := load_contract(effect.contract_digest)) is None
+        or next_step(effect, contract, now_us=now_us) in (NextStep.SEND, NextStep.RESEND)
+        or absence_final_us(contract, effect.send_deadline) is not None
+    }
+    for api in sorted(apis):
+        key_values.write(db.conn, _PROBE + api, str(now_us))
 
 
 def read_probe_request(db: AppConnection, api: str) -> int:

@@ -52,8 +52,7 @@ def try_now(db: AppConnection, action: Action, effect_ids: list[UUID]) -> dict[U
     obstacles = waits.find_obstacles(db, locked)
     chosen = [effect for effect in locked if effect.effect_id not in obstacles]
     waits.bring_forward(db, [effect.effect_id for effect in chosen])
-    for api in sorted({effect.api for effect in chosen}):
-        waits.request_probe(db, api)
+    waits.request_probes(db, chosen)
     record_items(
         db,
         action,
@@ -73,7 +72,7 @@ def report_try_now(count: int, obstacles: dict[UUID, str]) -> str:
     if len(obstacles) == count:
         raise ActionRejectedError(f"Nothing was changed. {reasons}")
     skipped = f" Skipped {len(obstacles):,} of {count:,}: {reasons}" if obstacles else ""
-    return f"Landed is trying now. If that fails, it keeps trying as before.{skipped}"
+    return f"Landed is trying now. A failed attempt counts as one of its retries.{skipped}"
 
 
 def retry(db: AppConnection, action: Action, *targets: EffectToChange) -> ActionResult:
