@@ -675,6 +675,7 @@ def hook_is_not_isolated(swap: Swap) -> None:
 @_rule("A cause pages once", "each of its failures pages", "bug_needs_one_action")
 def every_failure_pages(swap: Swap) -> None:
     swap(alerts.Alert, "group", property(lambda alert: alert.subject))
+    swap(alerts, "REMINDER_US", alerts.WAIT_US)
 
 
 _CONFLICT: Final = "conflict_is_its_own_event"

@@ -170,10 +170,4 @@ class _Episodes:
         """A typo or a wrong path breaks every call of one effect."""
         self._add_effect("e80", "post")
         yield self._pick(Fail("e80", "raise", OUTAGE), Fail("post", "missing", OUTAGE))
-        yield from (
-            Enqueue("e80", 41, count=self._pick(2, 11)),
-            Wait(15),
-            Heal(),
-            Wait(60),
-            Repair("e80"),
-        )
+        yield from (Enqueue("e80", 41, count=self._pick(2, 11)), Wait(15), Heal(), Repair("e80"))

@@ -80,6 +80,8 @@ class _ErrorLog(logging.Handler):
         is_defect = "'at': " in record.getMessage() or record.name == "landed.blocking"
         if host and not host.is_dead and is_defect:
             self._history.fail("no_internal_error", record.getMessage())
+        if record.name == "landed.incidents":
+            self._history.record("opened", text=record.getMessage())
 
 
 class Run:
@@ -332,6 +334,7 @@ class Run:
     # --- Operators
 
     async def _repair(self, step: steps.Repair) -> None:
+        await self._deployment.run_for(60)  # the operator waits for the page
         await self._operator.retry_all(step.function)
         await self._deployment.run_for(_PROMPT_S)
         self._history.record("repaired", function=step.function)
