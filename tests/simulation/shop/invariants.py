@@ -635,7 +635,8 @@ class Oracle:
         for page in self._find("paged"):
             if page.function not in broken:
                 yield f"an operator was paged: {page.function} {page.summary}"
-        if self._deployment.app.is_ordinary and not broken:  # a short incident pages nobody
+        is_ordinary = self._deployment.processes[0].shop.app.is_ordinary
+        if is_ordinary and not broken:  # a short incident pages nobody
             yield from (opened.text for opened in self._find("opened"))
 
     def _bug_needs_one_action(self) -> Iterator[str]:
