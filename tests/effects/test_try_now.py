@@ -364,3 +364,18 @@ async def test_an_early_lookup_risks_no_other_effect_as_a_probe(app_db, capsys):
         shop.enqueue(shop.charge, 7)
         assert await shop.try_now() == 0
         assert await shop.try_now("order/7") == 1
+
+
+@pytest.mark.slow
+@on_sqlite
+async def test_the_probe_is_not_the_first_attempt_of_another_function(app_db, capsys):
+    shop = Outage(app_db, capsys, has_keys=False)
+    shop.charge.lookup(final_after=500)(lambda api, order, account=0: NotFound())
+
+    @shop.landed.effect(shop.api, key="{n}")
+    async def pay(api, n: int):
+        return await api.post("/pay")
+
+    async with shop.after_first_attempts(6):
+        shop.enqueue(pay, 1)
+        assert await shop.try_now() == 0

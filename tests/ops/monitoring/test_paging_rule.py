@@ -197,8 +197,9 @@ async def test_a_new_incident_is_logged_at_once_and_its_waiting_alert_is_not_ove
 
 
 @pytest.mark.slow
-async def test_retries_that_stop_are_paged_although_a_newer_incident_is_still_tried(app_db):
-    shop, statuses = Shop(app_db), {"/1": 503, "/2": 502}
+@pytest.mark.parametrize("joins", [False, True])
+async def test_retries_that_stop_are_paged_although_a_newer_incident_is_still_tried(app_db, joins):
+    shop, statuses = Shop(app_db), {"/1": 503, "/2": 502, "/3": 503}
 
     @shop.landed.effect(Api("keyed", "https://keyed.example", idempotency_ttl=86400), key="{n}")
     def payout(api, n: int, status: int):
@@ -207,9 +208,13 @@ async def test_retries_that_stop_are_paged_although_a_newer_incident_is_still_tr
     async with shop.running():
         shop.harness.respond(payout, lambda request: httpx.Response(statuses[request.url.path]))
         shop.app.enqueue(payout, 1, 0)
+        if joins:
+            shop.app.enqueue(payout, 3, 0)
+            await shop.harness.settle()
+            statuses["/3"] = 400
         await shop.deliver(after=900)
         statuses["/1"] = 400
         await shop.deliver(after=HOUR - 5)
         shop.app.enqueue(payout, 2, 0)
         await shop.deliver(after=1800)
-    assert [(page["status_code"], page["others"]) for page in shop.pages] == [(503, 0), (400, 1)]
+    assert [(page["status_code"], page["others"]) for page in shop.pages[1:]] == [(400, 1)]

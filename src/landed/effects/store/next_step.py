@@ -12,7 +12,7 @@ from typing import Final
 
 from landed.effects.rules.contracts import Contract
 from landed.effects.rules.states import TERMINAL, EffectReason, EffectState
-from landed.effects.rules.transitions import may_resend
+from landed.effects.rules.transitions import absence_final_us, may_resend
 from landed.effects.store.records import EffectView
 
 UNRESOLVED: Final = (EffectState.UNKNOWN, EffectState.ACCEPTED)
@@ -122,6 +122,14 @@ def _can_resend_resolve(effect: EffectView, contract: Contract, superseded_us: i
     is_key_first = contract.fence is not None and contract.fence.is_key_consulted_first
     is_untried = (effect.last_started_at or 0) < superseded_us
     return contract.is_same_key_safe and (is_key_first or is_untried)
+
+
+def may_be_sent(effect: EffectView, contract: Contract | None, now_us: int) -> bool:
+    """Return whether Landed may still send an effect by itself, at once or after a final "not found"."""
+    step = next_step(effect, contract, now_us=now_us)
+    if step is NextStep.RESOLVE and contract is not None:
+        return absence_final_us(contract, effect.send_deadline) is not None
+    return step in (NextStep.SEND, NextStep.RESEND, NextStep.AWAIT_ATTEMPT)
 
 
 def is_stopped(effect: EffectView, now_us: int) -> bool:

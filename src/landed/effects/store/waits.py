@@ -17,8 +17,7 @@ from sqlalchemy import ColumnElement, Row, case, func, select, update
 from landed.db import key_values
 from landed.db.connection import AppConnection
 from landed.db.tables import lineage, tasks
-from landed.effects.rules.transitions import absence_final_us
-from landed.effects.store.next_step import NextStep, next_step
+from landed.effects.store.next_step import NextStep, may_be_sent, next_step
 from landed.effects.store.records import EffectView, load
 from landed.worker.store.claims import Claim
 from landed.worker.store.pauses import read_pauses, scope_of
@@ -160,24 +159,23 @@ def is_early(claim: Claim, now_us: int) -> bool:
 
 
 def request_probes(db: AppConnection, effects: Sequence[EffectView]) -> None:
-    """Ask every worker to let one call pass each circuit breaker of the APIs to which these effects may be sent.
+    """Ask every worker to let one call pass each circuit breaker, for the functions that may send these effects.
 
-    For an effect that is only looked up, the probe would be another one, whose outcome could become unknown too.
+    The first attempt of another function is no probe, because a failure might leave it to an operator.
     """
     now_us = db.now_us()
     load_contract = cache(partial(load, db.conn))
-    apis = {
-        effect.api
+    names = {
+        f"{_PROBE}{effect.api}/{function}"
         for effect in effects
-        if (contract := load_contract(effect.contract_digest)) is None
-        or next_step(effect, contract, now_us=now_us) in (NextStep.SEND, NextStep.RESEND)
-        or absence_final_us(contract, effect.send_deadline) is not None
+        if may_be_sent(effect, load_contract(effect.contract_digest), now_us)
+        for function in ("", effect.function)
     }
-    for api in sorted(apis):
-        key_values.write(db.conn, _PROBE + api, str(now_us))
+    for name in sorted(names):
+        key_values.write(db.conn, name, str(now_us))
 
 
-def read_probe_request(db: AppConnection, api: str) -> int:
-    """Return the time of a recent request for a probe, or 0."""
-    requested_us = int(key_values.read(db.conn, _PROBE + api) or 0)
+def read_probe_request(db: AppConnection, api: str, function: str = "") -> int:
+    """Return the time of a recent request for a probe by this function or else by any, or 0."""
+    requested_us = int(key_values.read(db.conn, f"{_PROBE}{api}/{function}") or 0)
     return requested_us if requested_us and db.now_us() - requested_us < _PROBE_VALID_US else 0

@@ -1,6 +1,6 @@
 """Decides when a group of incidents pages. ``Landed.on_incident`` states the rule.
 
-An *alert* is a delayed task that requests a page for its group. Each incident gets its own, because a
+An *alert* is a delayed task that requests a page for its group. Each cause gets its own, because a
 worker of 0.2.0 knows no groups, and drops an alert whose incident has closed. The first alert that is due
 becomes the *page*, and makes the group's others obsolete.
 
@@ -14,7 +14,7 @@ three kinds of rows:
 ``dedupe_key``         ``first_at``                 ``count``
 =====================  ===========================  ===========================================
 ``GROUP``              When it may page again       The id of its latest page, or 0
-``GROUP/incident/ID``  When the incident opened     The previous page's id + 1, if it is urgent
+``GROUP/incident/ID``  When the incident opened     Its ``_Urgency``
 ``GROUP/hook/NAME``    Not used                     The id of the latest page that it accepted
 =====================  ===========================  ===========================================
 """
@@ -24,6 +24,7 @@ from __future__ import annotations
 import hashlib
 import logging
 from collections.abc import Sequence
+from enum import IntEnum
 from typing import Final, NamedTuple
 from uuid import UUID
 
@@ -63,6 +64,12 @@ _SAMPLED_MAX: Final = 100
 _LOG: Final = logging.getLogger("landed.incidents")
 
 
+class _Urgency(IntEnum):
+    NONE = 0
+    PAGED = 1
+    UNPAGED = 2
+
+
 class Alert(Struct, frozen=True, kw_only=True):
     """The body of an alert's task. It is logged, so it omits the description, which may quote a payload."""
 
@@ -91,8 +98,9 @@ class Page(NamedTuple):
 
     group: str
     id: int
+    started_us: int
     incident_ids: Sequence[str]
-    """The group's open incidents: the urgent ones since its last page, and then the others, each newest first."""
+    """The group's open incidents, newest first. The urgent ones come first if any of them has unpaged work."""
     accepted_by: Sequence[str]
     """The hooks that have accepted it in an earlier attempt."""
 
@@ -110,8 +118,10 @@ def schedule(
         new_ids and _WAS_OPEN.execute(db.conn, cause=alert.incident_id, ids=[*new_ids]).scalar()
     )
     _LOCK.execute(db, dedupe_key=key).one()
-    if not has_joined:
-        _update(db, key, first_at=group.now_us, count=group.page_id + 1 if is_urgent else 0)
+    urgency = _Urgency.UNPAGED if is_urgent else _Urgency.NONE
+    _update(
+        db, key, count=urgency.value, first_at=alerts.c.first_at if has_joined else group.now_us
+    )
     due_us = max(group.now_us + (REMINDER_US if has_joined else WAIT_US), group.quiet_until)
     if _enqueue(db, replace(alert, after_page=group.page_id), due_us) and not has_joined:
         _LOG.warning(
@@ -167,12 +177,15 @@ def start_page(db: AppConnection, alert: Alert, task_key: str) -> Page | None:
     if not accepted_by:  # otherwise a broken hook would keep later pages from the others
         until_us = group.now_us + (_ATTEMPT_US if is_retry else INTERVAL_US)
         _update(db, alert.group, count=page_id, first_at=max(until_us, group.quiet_until))
-    return Page(alert.group, page_id, incident_ids, accepted_by)
+    return Page(alert.group, page_id, group.now_us, incident_ids, accepted_by)
 
 
 def record_accepted(db: AppConnection, page: Page, hook: str) -> None:
     """Record that a hook has accepted a page, which starts the group's quiet hour."""
     _update(db, page.group, first_at=db.now + INTERVAL_US)
+    _, is_member = _select_names(page.group, "incident")
+    is_covered = alerts.c.count == _Urgency.UNPAGED.value, alerts.c.last_at <= page.started_us
+    db.conn.execute(update(alerts).where(is_member, *is_covered).values(count=_Urgency.PAGED.value))
     key = f"{page.group}/hook/{hook}"
     _LOCK.execute(db, dedupe_key=key).one()
     _update(db, key, count=page.id)
@@ -206,12 +219,12 @@ def _find_open(db: AppConnection, alert: Alert) -> list[str]:
     """Remove the closed incidents from an alert's group, and return the others in the order of a ``Page``."""
     incident_id, is_member = _select_names(alert.group, "incident")
     db.conn.execute(delete(alerts).where(is_member, ~is_open_member()))
-    is_urgent = alerts.c.count == (alert.after_page or 0) + 1
-    members = (
-        select(incident_id).where(is_member).order_by(is_urgent.desc(), alerts.c.first_at.desc())
-    )
-    if incident_ids := list(db.conn.scalars(members.limit(_EXAMINED_MAX))):
-        return incident_ids
+    query = select(incident_id.label("id"), alerts.c.count.label("urgency")).where(is_member)
+    members = list(db.conn.execute(query.order_by(alerts.c.first_at.desc()).limit(_EXAMINED_MAX)))
+    if any(member.urgency == _Urgency.UNPAGED for member in members):
+        members.sort(key=lambda member: member.urgency == _Urgency.NONE)
+    if members:
+        return [member.id for member in members]
     # 0.2.0 stores no members.
     return [alert.incident_id] if is_incident_open(db.conn, alert.incident_id) else []
 
