@@ -53,6 +53,7 @@ from landed.worker.execution.failures import HandlingSettings
 from landed.worker.execution.run_locks import Takeover
 from landed.worker.execution.runner import TaskRunner
 from landed.worker.runtime import Runtime
+from landed.worker.store import alerts
 
 _DEREGISTER_S: Final = 2.0
 _LAST_MARK_S: Final = 1.0
@@ -294,7 +295,9 @@ class Worker:
         held_back = [
             loop.overdue.held_back_since_s() for loop in self.loops if isinstance(loop, TaskRunner)
         ]
-        idle = [loop.idle_since_s() for loop in self.loops if isinstance(loop, QueueRunner)]
+        runners = [loop for loop in self.loops if isinstance(loop, QueueRunner)]
+        # The page about those threads is no progress.
+        idle = [runner.idle_since_s() for runner in runners if runner.name != alerts.QUEUE]
         return max(*held_back, *idle) if held_back else math.inf
 
     async def _run_suspects(self) -> int:
