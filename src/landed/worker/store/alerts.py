@@ -65,6 +65,8 @@ _LOG: Final = logging.getLogger("landed.incidents")
 
 
 class _Urgency(IntEnum):
+    """Whether only an operator can resolve an incident, and if so, whether a page has covered all its work."""
+
     NONE = 0
     PAGED = 1
     UNPAGED = 2
