@@ -160,6 +160,10 @@ $(VENV)/.bench: $(VENV)/.dev
 bench: $(VENV)/.bench ## Compare with other job queues and hand-written code; needs redis-server; options: ARGS=--help
 	$(BIN)/python -m benchmarks $(ARGS)
 
+.PHONY: compare
+compare: $(VENV)/.bench ## Print the table of docs/compared.md; Temporal's rows need temporalio-cli; options: ARGS=--help
+	$(BIN)/python -m benchmarks.compare $(ARGS)
+
 sizing: setup ## Measure the tables of docs/operations/sizing.md; options: ARGS=--help
 	$(BIN)/python -m benchmarks.sizing $(ARGS)
 
