@@ -22,7 +22,8 @@ LOGS = Path("build/cluster").resolve()
 SERVICES = ("haproxy-asyncpg", "multihost-psycopg", "haproxy-psycopg", "multihost-asyncpg")
 COLUMNS = ("requests", "500s", "wrong", "stranded", "incidents", "pages", "resumed")
 RESUME_S = 15
-STRANDED_AFTER_S = 180
+STRANDED_AFTER_S = 240
+"""It includes the minute before a page."""
 
 
 def print_row(step: str, service: str, *cells: object, verdict: str = "") -> None:
@@ -38,6 +39,8 @@ class Report:
         self.earlier_refs = set(service.clients.responses)
         self.earlier_incidents = service.count_incidents()
         service.clients.statuses.clear()
+        # Each step stands for another day, so the hourly limit of pages must not carry over.
+        service.query("UPDATE landed.landed_alerts SET first_at = first_at - 86400000000")
 
     def list_pages(self) -> list[str]:
         return [
