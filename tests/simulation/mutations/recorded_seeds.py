@@ -91,7 +91,7 @@ SEEDS: Final[dict[str, int]] = {
     "reclaimed-too-far": 2,
     "rejection-not-reported": 4729,
     "removal-always-rejected": 44,
-    "repeats-not-compared": 46,
+    "repeats-not-compared": 4,
     "replay-is-awaited-again": 414,
     "replay-is-not-awaited": 414,
     "replay-skips-an-event": 15,

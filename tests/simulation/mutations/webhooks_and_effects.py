@@ -149,7 +149,7 @@ def volatile_is_compared(swap: Swap) -> None:
     swap(classification, "_remove_paths", lambda document, paths: document)
 
 
-@_rule("Every change notice is handled", "a repeat is a duplicate", _ENDS)
+@_rule("Every change notice is handled", "a repeat is a duplicate", "incident_is_true")
 def notice_is_a_duplicate(swap: Swap) -> None:
     swap.edit(provider.to_notice, "secrets.token_hex(12)", "0")
 
@@ -652,7 +652,7 @@ def stop_cuts_off_a_long_task(swap: Swap) -> None:
     "failed_job_blocks_no_call",
 )
 def failed_job_keeps_its_place(swap: Swap) -> None:
-    swap.edit(tasks.park, 'tasks.c.kind != "job"', "true()")
+    swap.edit(tasks.park, 'tasks.c.kind != "job"', 'tasks.c.kind != ""')
 
 
 @_rule("A tolerated unknown outcome pages nobody", "a later check does", _ORDINARY)
