@@ -54,7 +54,9 @@ class Report:
             wrong, unfinished = self.service.audit()
             if self.step.expects == "pages" and self.service.list_incidents():
                 if self.list_pages():
+                    began_at = time.monotonic()
                     self.service.follow_runbook()
+                    deadline += time.monotonic() - began_at  # it starts a process for each effect
             elif wrong or not unfinished:
                 return
             threading.Event().wait(1)
