@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable
-from contextlib import suppress
+from contextlib import AbstractContextManager, nullcontext, suppress
 from typing import Any, Final
 from unittest.mock import patch
 from uuid import uuid4
@@ -105,6 +105,18 @@ class _Extension:
         if (intake := self._intake()) is not None:
             intake.runtime.is_dev = environment_flag("LANDED_DEV")
 
+    def separate_calls(self) -> AbstractContextManager[object]:
+        """Return a context manager within which no call of a worker inherits the current ``g``."""
+        if self._database is not None or not self.landed._resources.has_runtime:
+            return nullcontext()  # with Flask-SQLAlchemy, each call has its own context anyway
+        inherited = flask.g._get_current_object()
+
+        def create_context() -> AbstractContextManager[object]:
+            is_inherited = flask.has_app_context() and flask.g._get_current_object() is inherited
+            return flask.current_app.app_context() if is_inherited else nullcontext()
+
+        return patch.object(self.landed.runtime.thread_resources, "call_context", create_context)
+
     def _before_request(self) -> Any:
         """Respond to a webhook or a probe before the application's login and CSRF checks reject it.
 
@@ -202,5 +214,8 @@ def command(arguments: tuple[str, ...]) -> None:
             "`flask landed dev` is not supported. With Flask, set LANDED_DEV=1, then start "
             "`flask run` and `flask landed worker`."
         )
-    with patch.dict(os.environ, LANDED_APP=f"{__name__}:{current_landed.__name__}"):
+    with (
+        patch.dict(os.environ, LANDED_APP=f"{__name__}:{current_landed.__name__}"),
+        flask.current_app.extensions[_EXTENSION].separate_calls(),
+    ):
         raise SystemExit(run(list(arguments) or ["--help"], name="flask landed"))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Coroutine
+from contextlib import AbstractContextManager
 from functools import partial
 from typing import Any, TypeVar
 
@@ -20,6 +21,8 @@ class ThreadResources:
     def __init__(self, sessions: Any = None, scoped: ScopedSession | None = None) -> None:
         self._sessions = sessions
         self.scoped = None if scoped is None else CallRegistry.install(scoped)
+        self.call_context: Callable[[], AbstractContextManager[object]] | None = None
+        """Replaces a mutable context that all calls would inherit, such as that of Flask's command."""
 
     def list_engines(self) -> list[Engine]:
         """Return the application's engines of which a thread may hold a connection."""
@@ -32,12 +35,28 @@ class ThreadResources:
 
     def call(self, name: str, function: Callable[..., R], *args: Any) -> R:
         """Call application code with its own context variables, decimal context and scoped session."""
+        if self.call_context is not None:
+            function = partial(_call_in, self.call_context(), function)
         if self.scoped is not None:
             function = partial(self.scoped.call, function)
         return call_isolated(name, function, *args)
 
     def run(self, name: str, coroutine: Coroutine[Any, Any, R]) -> Coroutine[Any, Any, R]:
         """Wrap a coroutine of the application, so that it is as isolated as a function in ``call``."""
+        if self.call_context is not None:
+            coroutine = _await_in(self.call_context(), coroutine)
         return await_isolated(
             name, coroutine if self.scoped is None else self.scoped.run(coroutine)
         )
+
+
+def _call_in(context: AbstractContextManager[object], function: Callable[..., R], *args: Any) -> R:
+    with context:
+        return function(*args)
+
+
+async def _await_in(
+    context: AbstractContextManager[object], coroutine: Coroutine[Any, Any, R]
+) -> R:
+    with context:
+        return await coroutine
