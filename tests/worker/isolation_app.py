@@ -128,20 +128,17 @@ def insert(kind):
 
 
 def write(kind):
-    """Write three rows as a helper would, which knows only the global session and cleans up after itself."""
-    # Closing Flask's session fails the task.
-    for cleanup in ["flush"] * 3 if SETUP == "flask" else ("remove", "close", "flush"):
+    """Write three rows as helpers would, which know only the global session."""
+    for _ in range(3):
         if scoped is None:
             connection.cursor().execute(insert(kind).text)
         else:
             scoped.execute(insert(kind))
-            getattr(scoped, cleanup)()
 
 
 async def write_async(kind):
-    for cleanup in (scoped.remove, scoped.close, scoped.flush):
+    for _ in range(3):
         await scoped.execute(insert(kind))
-        await cleanup()
 
 
 # --- The rows

@@ -4,17 +4,29 @@ from __future__ import annotations
 
 import asyncio
 import decimal
+import itertools
 import json
 import sys
 from pathlib import Path
 
+import flask
 import pytest
 from sqlalchemy import event as events
+from sqlalchemy import insert, select
 from sqlalchemy.ext.asyncio import AsyncSession, async_scoped_session
-from sqlalchemy.orm import Session, scoped_session
+from sqlalchemy.orm import (
+    DeclarativeBase,
+    Mapped,
+    Session,
+    mapped_column,
+    scoped_session,
+    sessionmaker,
+)
 
-from landed import Landed
+from landed import ConfigurationError, Key, Landed
+from landed.flask import init_app
 from landed.providers import Stripe
+from landed.testing import harness
 from tests.support import forked
 from tests.support.databases import on_postgres, on_sqlite
 from tests.support.sample_app import SECRET, note, until
@@ -116,6 +128,153 @@ async def test_a_commit_of_the_scoped_session_fails_an_atomic_task_and_names_the
         await app.work()
         assert "atomic=False" in str(await app.incidents())
     assert app.notes() == []
+
+
+class Base(DeclarativeBase):
+    pass
+
+
+class Entry(Base):
+    __tablename__ = "entries"
+    name: Mapped[str] = mapped_column(primary_key=True)
+    is_visible: Mapped[bool] = mapped_column(default=True)
+
+
+ACTIONS = ("read", "add", "flush", "change", "execute", "enqueue")
+
+
+@pytest.mark.slow
+@EACH_WAY
+@pytest.mark.parametrize("closes", ["the scoped session", "the parameter"])
+async def test_a_close_never_commits_a_helpers_write_and_is_harmless_after_a_read(
+    app_db, way, closes
+):
+    app = ScopedShop(app_db, way)
+    owns = ACTIONS if closes == "the scoped session" else ["read"]
+    cases = list(itertools.product(owns, ACTIONS))
+    Base.metadata.create_all(app_db.engine)
+
+    @app.landed.job(atomic=False, debounce=True)
+    def enter(name: str) -> None:
+        with app_db.engine.begin() as conn:
+            conn.execute(insert(Entry).values(name=name))
+
+    def act(db, action, name):
+        hidden = db.get_one(Entry, f"{name}!")  # this flushes the earlier changes
+        if action in ("add", "flush"):
+            db.add(Entry(name=name))
+        if action == "flush":
+            db.flush()
+        elif action == "change":
+            hidden.is_visible = True
+        elif action == "execute":
+            db.execute(insert(Entry).values(name=name))
+        elif action == "enqueue":
+            enter.later(db, name)
+
+    def handle(db, event):
+        own, helpers = event.object["case"]
+        act(db, own, f"{own} {helpers} before")
+        session = db if closes == "the parameter" else app.scoped()
+        with getattr(session, "sync_session", session) as helpers_db:
+            act(helpers_db, helpers, f"{own} {helpers} helper")
+        db.add(Entry(name=f"{own} {helpers} after"))
+
+    def paid(db: Session, event) -> None:
+        handle(db, event)
+        app.scoped.remove()
+
+    async def paid_async(db: AsyncSession, event) -> None:
+        await db.run_sync(handle, event)
+        await app.scoped.remove()
+
+    app.stripe.on("paid", retries=0)(paid_async if app.is_async else paid)
+    with Session(app_db.engine) as db, db.begin():
+        for (own, helpers), part in itertools.product(cases, ("before", "helper")):
+            db.add(Entry(name=f"{own} {helpers} {part}!", is_visible=False))
+    async with app:
+        for case in cases:
+            await app.deliver("paid", {"case": case}, id="_".join(case))
+        await app.work()
+        assert "atomic=False" in str(await app.incidents())
+    with Session(app_db.engine) as db:
+        stored = {
+            name.rstrip("!") for name in db.scalars(select(Entry.name).filter_by(is_visible=True))
+        }
+    expected = {f"{own} read {part}" for own in owns for part in ("before", "after")}
+    assert stored == expected - {"read read before"}
+
+
+GLOBALS = {}
+
+
+def flag(db: Session) -> None:
+    scoped = GLOBALS["scoped"]
+    scoped.remove()
+    scoped.execute(note("flagged"))
+    scoped.commit()
+
+
+async def flag_async(db: AsyncSession) -> None:
+    scoped = GLOBALS["scoped"]
+    await scoped.remove()
+    await scoped.execute(note("flagged"))
+    await scoped.commit()
+
+
+@EACH_WAY
+async def test_run_rejects_a_commit_after_a_removal_of_the_scoped_session(app_db, way, monkeypatch):
+    app = ScopedShop(app_db, way)
+    monkeypatch.setitem(GLOBALS, "scoped", app.scoped)
+    async with app:
+        key = Key.shared("flag")
+        running = (
+            app.landed.run(flag_async, key, app.scoped)
+            if app.is_async
+            else asyncio.to_thread(app.landed.run_sync, flag, key, app.scoped)
+        )
+        with pytest.raises(ConfigurationError, match="nothing is saved"):
+            await running
+    assert app.notes() == []
+
+
+@pytest.mark.parametrize("scopefunc", [None, lambda: None])
+async def test_the_harness_rolls_back_a_scoped_session_that_was_used_before(app_db, scopefunc):
+    app = ScopedShop(app_db, "sync", scopefunc)
+    async with app:
+        earlier = app.scoped()
+    with app.sessions.kw["bind"].connect() as conn, conn.begin() as transaction:
+        async with harness(app.landed, conn):
+            app.scoped.execute(note("test"))
+            app.scoped.commit()
+        transaction.rollback()
+    assert (app.notes(), app.scoped()) == ([], earlier)
+
+
+@on_sqlite
+def test_the_calls_of_flasks_command_share_no_g_without_flask_sqlalchemy(app_db):
+    web_app, users = flask.Flask("shop"), []
+    sessions = sessionmaker(app_db.engine)
+    landed = Landed("tests", sessions)
+
+    @landed.job
+    def atomic(db: Session, user: str) -> None:
+        users.append(flask.g.setdefault("user", user))
+
+    @landed.job(atomic=False)
+    async def on_the_loop(user: str) -> None:
+        users.append(flask.g.setdefault("user", user))
+
+    @landed.effect(key="{user}", on_unknown="retry")
+    def greet(api, user: str) -> None:
+        users.append(flask.g.setdefault("user", user))
+
+    init_app(landed, web_app)
+    with sessions.begin() as db:
+        for task, user in zip([atomic, on_the_loop, greet] * 2, "abcdef", strict=True):
+            task.later(db, user)
+    ran = web_app.test_cli_runner().invoke(args="landed worker --once")
+    assert (ran.exit_code, sorted(users)) == (0, list("abcdef")), ran.output
 
 
 @on_postgres

@@ -131,7 +131,8 @@ class CommitGuard:
             self._reject(
                 ConfigurationError,
                 "The function continued after a rollback, a failed flush or db.close(), so nothing "
-                "is saved. To recover from an error, put `with db.begin_nested():` around its cause.",
+                "is saved. To recover from an error, put `with db.begin_nested():` around its cause, "
+                "and call neither rollback() nor close() in it.",
             )
         self._check_sqlite()
 

@@ -14,18 +14,67 @@ from contextvars import ContextVar
 from dataclasses import dataclass, field
 from typing import Any, Final, TypeVar
 
+from sqlalchemy import Connection
 from sqlalchemy.ext.asyncio import AsyncSession, async_scoped_session
 from sqlalchemy.orm import Session, scoped_session
-from sqlalchemy.util import ScopedRegistry
+from sqlalchemy.util import IdentitySet, ScopedRegistry
 
 from landed._internal.process import running_loop
 from landed._internal.task_errors import MisuseError
-from landed.db.sessions import COMMITTED
+from landed.db.checks import checking
+from landed.db.commit_guard import is_guarded
+from landed.db.sessions import COMMITTED, WRITES, is_flushing
 
 R = TypeVar("R")
 ScopedSession = scoped_session[Any] | async_scoped_session[Any]
 
 _CLOSE_S: Final = 5.0
+
+
+class _TaskSession:
+    """An atomic task's session, which helpers use and close as if it were their own.
+
+    Without Landed, a helper's session lasts from its first use of the scoped session to its ``close()``.
+    If nothing is written in that span, the ``close()`` has nothing to discard, and is skipped. Otherwise
+    it is real, so the task fails instead of committing a dry run or half of a helper's work.
+    """
+
+    def __init__(self, session: Session | AsyncSession) -> None:
+        self._session = session
+        self.sync = _to_sync(session)
+        self._close = self.sync.close
+        self._flush = self.sync.flush
+        self._is_in_span = False
+        self._has_written = False
+        self._earlier_changes = IdentitySet()
+        """The objects that were changed before the span. A helper's query may flush them."""
+
+    def provide(self) -> Session | AsyncSession:
+        if not (self._is_in_span or is_flushing(self.sync)):
+            self._is_in_span = True
+            self._has_written = False
+            self._earlier_changes = self._list_changes()
+        return self._session
+
+    def note_statement(self, statement: str, _parameters: object) -> None:
+        if not is_flushing(self.sync) and WRITES.match(statement):
+            self._has_written = True
+
+    def flush(self, *args: Any, **kwargs: Any) -> None:
+        self._has_written = self._has_writes()
+        self._earlier_changes = IdentitySet()
+        self._flush(*args, **kwargs)
+
+    def close(self) -> None:
+        self._is_in_span = False
+        if self._has_writes():
+            self._close()
+
+    def _has_writes(self) -> bool:
+        return self._has_written or not self._list_changes().issubset(self._earlier_changes)
+
+    def _list_changes(self) -> IdentitySet:
+        return self.sync.new | self.sync.dirty | self.sync.deleted
 
 
 @dataclass
@@ -36,15 +85,15 @@ class _Call:
     """The scopes that it shares with the threads and tasks that it starts."""
     sessions: dict[object, Any] = field(default_factory=dict)
     """By scope."""
-    task_session: Session | AsyncSession | None = None
+    task_session: _TaskSession | None = None
     children: dict[asyncio.Task[Any], AsyncSession] = field(default_factory=dict)
     """The sessions that the asyncio tasks of an atomic function have opened in other scopes."""
 
     def find(self, scope: object) -> Any:
         # After the commit, a listener needs another session to write.
-        if self.task_session is None or COMMITTED in self.task_session.info:
+        if self.task_session is None or COMMITTED in self.task_session.sync.info:
             return self.sessions.get(scope)
-        return self.task_session
+        return self.task_session.provide()
 
     def find_abandoned(self) -> list[AsyncSession]:
         """Return the sessions that its finished children have left in a transaction."""
@@ -65,7 +114,7 @@ class _Call:
 
 
 class CallRegistry(ScopedRegistry[Any]):
-    """A wrapper for the registry of a scoped session, which changes nothing outside a worker's calls.
+    """A wrapper for the registry of a scoped session, which affects only a worker's calls and ``landed.run``.
 
     A thread or task that a call starts has the call's session only if it is in the same scope.
     """
@@ -104,22 +153,37 @@ class CallRegistry(ScopedRegistry[Any]):
                 await asyncio.wait([closing], timeout=_CLOSE_S)  # which never cancels it
 
     @contextmanager
-    def providing(self, session: Session | AsyncSession) -> Iterator[None]:
-        """Make an atomic task's session the scoped one, and ignore its ``close()``, within the block."""
+    def providing(self, session: Session | AsyncSession, conn: Connection) -> Iterator[None]:
+        """Make an atomic task's session, which uses ``conn``, the scoped one within the block."""
         call = self._call.get()
-        sync_session = session.sync_session if isinstance(session, AsyncSession) else session
-        call.task_session = session
+        shared = call.task_session = _TaskSession(session)
         # A filter of the application may read its tenant from `info`.
         for of_hook in call.sessions.values():
             session.info.update(
                 item for item in of_hook.info.items() if not str(item[0]).startswith("landed.")
             )
-        vars(sync_session)["close"] = lambda: None  # `remove()` calls it too
+        vars(shared.sync).update(flush=shared.flush, close=shared.close)  # remove() calls close()
+        try:
+            with checking(conn, shared.note_statement):
+                yield
+        finally:
+            del shared.sync.flush, shared.sync.close
+            call.task_session = None
+
+    @contextmanager
+    def setting_aside(self, test_connection: object) -> Iterator[None]:
+        """Start the block without sessions, unless the current one already uses a test's connection."""
+        original = self._original
+        hidden = original.registry
+        bind = None
+        with suppress(Exception):  # the scope may need a request
+            bind = self().bind if self.has() else None
+        if bind is not test_connection:
+            self.registry = original.registry = type(hidden)()
         try:
             yield
         finally:
-            del vars(sync_session)["close"]
-            call.task_session = None
+            self.registry = original.registry = hidden
 
     def check_children(self) -> None:
         """Raise ``MisuseError`` if a write of an atomic function's asyncio task may be about to vanish."""
@@ -195,11 +259,22 @@ class CallRegistry(ScopedRegistry[Any]):
             call.sessions[self._read_scope()] = obj
 
     def clear(self) -> None:
-        """Forget the current session, unless it is that of an atomic task."""
-        if (call := self._find_call()) is None:
+        """Forget the current session, unless it is that of an atomic task or of ``landed.run``."""
+        call = self._find_call()
+        if call is None:
+            session = self._original() if self._original.has() else None
+        else:
+            session = call.sessions.get(self._read_scope())
+        if session is not None and is_guarded(_to_sync(session)):
+            return  # the commits of a new session would be real, and repeat with each retry
+        if call is None:
             self._original.clear()
         else:
             call.sessions.pop(self._read_scope(), None)
+
+
+def _to_sync(session: Session | AsyncSession) -> Session:
+    return session.sync_session if isinstance(session, AsyncSession) else session
 
 
 def _find_owner() -> object:

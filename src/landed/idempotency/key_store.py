@@ -35,6 +35,7 @@ from landed.db.engines import sync_engine_of
 from landed.db.journal import explain_lock
 from landed.db.pools import Priority
 from landed.db.roles import as_login_role, restricted_role
+from landed.db.scoped_sessions import CallRegistry
 from landed.db.sessions import DeferredEnqueue, write_bind, write_connection
 from landed.db.types import schema_on, to_storable
 from landed.idempotency import records
@@ -142,6 +143,7 @@ class KeyStore:
         if isinstance(database, scoped_session):
             self.scoped = database
         if isinstance(database, scoped_session | async_scoped_session):
+            CallRegistry.install(database)
             database = database.session_factory
         if isinstance(database, Engine):
             database = sessionmaker(database)
