@@ -55,7 +55,7 @@ keys: Final = Table(
     Column("outcome", PAYLOAD),  # NULL after erasure, or if it was too large
     Column("recorded_at", BigInteger, nullable=False),
     Column("erased_at", BigInteger),
-    # The other columns are NULL once the outcome is known.
+    # The columns below, except error_type, are NULL once the outcome is known.
     Column("token", BigInteger),  # identifies the call that may complete the row
     Column("unknown_at", BigInteger),  # from then on, the outcome is unknown
     Column("is_repeatable", Boolean),  # true if a retry may then run; NULL if an operator decides
@@ -63,7 +63,7 @@ keys: Final = Table(
     Column("path", PAYLOAD_TEXT),
     Column("caller", PAYLOAD_TEXT),
     Column("tenant", Text),
-    Column("error_type", Text),  # except this one, which keeps a subclass of Rejected
+    Column("error_type", Text),  # for a stored rejection, its subclass of Rejected
     Column("error_location", Text),
     Column("cause", Text),  # requests with the same cause form one incident
     # In key order, so that new rows reuse the space of erased responses.

@@ -148,8 +148,8 @@ class InvalidWriteError(LogRejectedError):
     """The request is invalid. Retrying it unchanged will fail again.
 
     Codes: 2000 (no events), 2001 (event type 0), 2004 (events cannot be encoded), 2900 (sequence
-    number far too high), 3004 (trim beyond the current version), 9001 and 9002 (no single shard can
-    serve it). ``fields`` holds the fields of the error response.
+    number far too high), 3004 (trim beyond the current version), 9001 and 9002 (no aggregates, too
+    many, or several of Celeriant's shards). ``fields`` holds the fields of the error response.
     """
 
     def __init__(self, message: str, *, code: int, fields: dict[str, object] | None = None) -> None:
@@ -171,7 +171,7 @@ class NotAllowedError(LogRejectedError):
 
 @exported_from("landed.log")
 class BusyError(LogRejectedError):
-    """The node is overloaded and did not accept the request (codes 11000, 2012, 3006, 4007)."""
+    """The log is overloaded, locked or unreachable, and changed nothing (codes 11000, 2012, 3006, 4007)."""
 
     retry_action = RetryAction.HOLD
     code = 11000

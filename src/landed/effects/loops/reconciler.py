@@ -341,7 +341,7 @@ class Reconciler(ApiLoop[claims.Claim]):
         )
 
     async def _keep_early(self, claim: claims.Claim, unresolved: UnresolvedEffect) -> bool:
-        """Let an early resend that has found no free slot try again shortly. Return whether it was one."""
+        """Requeue a resend that found no free slot, if "Try now" requested it. Return whether it did."""
         if unresolved.is_early:
             await self.database.transact(lambda db: claims.requeue(db, claim, delay_us=WAIT_US))
         return unresolved.is_early
@@ -411,7 +411,7 @@ def schedule_added_lookups(
 ) -> tuple[int, UUID | None]:
     """Schedule a check of the unresolved effects whose lookup was added by a later release.
 
-    It examines one page, which follows the id ``after``. Return their number, and the next call's ``after``.
+    It examines one page, which follows the id ``after``. Return the number scheduled, and the next ``after``.
     Call it repeatedly: in a rolling deploy, an old worker may postpone them again.
     """
     names = [effect.name for effect in registry.definitions.values() if effect.contract.lookup]

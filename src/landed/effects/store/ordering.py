@@ -107,9 +107,10 @@ def done_domain(effect: EffectView) -> str:
 def hold_done_tasks(
     db: AppConnection, finished: Sequence[EffectView], ids_with_done: set[UUID]
 ) -> None:
-    """Make ``done`` tasks wait for the effects that are older than these finished ones, instead of for these.
+    """Keep ``done`` tasks in order when effects finish before older ones.
 
-    Only the newest older effect gets a placeholder. It passes that on if it finishes out of turn too.
+    A placeholder task holds back later ``done`` tasks. Each finished effect loses its placeholder, and
+    its nearest unfinished predecessor gets one if a ``done`` task must wait.
     """
     by_placeholder = {
         claims.placeholder_id(effect.effect_id): effect

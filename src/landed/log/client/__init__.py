@@ -1,1 +1,1 @@
-"""Clients for an in-process log and for log servers. Both implement ``Log``."""
+"""Clients for an in-process log and for Celeriant servers. Both implement ``Log``."""

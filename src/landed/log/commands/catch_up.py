@@ -463,7 +463,7 @@ async def find_request(
 
     This detects a retried request whose result is no longer cached. Only events written by
     ``client_ids`` are searched, starting shortly before ``since_ms``, a Unix time in milliseconds
-    on the log server's clock.
+    on the log's clock.
 
     Returns:
         The aggregate's version after that event and the hash of the command that wrote it, or None

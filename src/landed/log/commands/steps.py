@@ -70,7 +70,7 @@ from landed.log.projections.base import (
 S = TypeVar("S")
 R = TypeVar("R")
 
-# These aliases exist because an enum member lookup costs as much as a step.
+# Aliases for the hot path, where looking up an enum member is slow.
 _WELL_FORMED: Final = StepResult.WELL_FORMED
 _NO_HIT: Final = StepResult.NO_HIT
 _CLEAR: Final = StepResult.CLEAR

@@ -1,8 +1,7 @@
 """The transition table of the safe write loop.
 
 ``SafeLoop`` only follows ``TRANSITIONS``, and ``docs/development/command-transitions.md`` is generated from it. The
-functions here classify responses into step results. Outside the log itself, only they compare
-versions and sequences.
+functions here classify responses into step results.
 """
 
 from __future__ import annotations

@@ -356,9 +356,9 @@ class TrimBeyondEnd(NamedTuple):
 
 @_distinct_type
 class Misrouted(NamedTuple):
-    """Rejection of a request that cannot be assigned to a single shard (partition) of the log.
+    """Rejection of a request that names no aggregates, too many, or one of them twice.
 
-    For example, the request names no aggregates, or its aggregates are on different shards.
+    On Celeriant, it can also mean that the aggregates are on different shards.
     """
 
     is_nothing: bool
@@ -368,7 +368,7 @@ class Misrouted(NamedTuple):
 
 @_distinct_type
 class Busy(NamedTuple):
-    """Rejection of a request because the log server is overloaded."""
+    """Rejection of a request because the log is overloaded, locked or unreachable for now."""
 
 
 @_distinct_type

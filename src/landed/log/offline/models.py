@@ -76,7 +76,7 @@ class SequenceOrderError(QueueError):
 class SendingFaultError(QueueError):
     """Sending queued events stopped because the log's response violates the protocol.
 
-    This indicates a bug in the log server or in Landed. The events stay in the queue.
+    This indicates a bug in Landed or in a Celeriant server. The events stay in the queue.
     """
 
     outcome = Outcome.REJECTED

@@ -19,7 +19,7 @@ EVENTS_MAX: Final = 1_000
 COMMIT_EVENTS_MAX: Final = 200
 """The number of events that one request commits. The client sends the others again.
 
-A client that sends ``EVENTS_MAX`` each time needs this many to sync at a third of the unlimited rate.
+A lower limit would slow down a client that sends ``EVENTS_MAX`` each time.
 """
 DATA_BYTES_MAX: Final = MIB // 2
 """The size of one event's data."""

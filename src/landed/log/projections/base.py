@@ -183,7 +183,7 @@ class Projection(Protocol[S]):
 
 # --- Expiry of stored results.
 #
-# Ages use the log server's time, and remaining lifetimes use a monotonic clock. An incorrect wall
+# Ages use the log's timestamps, and remaining lifetimes use a monotonic clock. An incorrect wall
 # clock on a replica therefore cannot shorten the retry window.
 
 

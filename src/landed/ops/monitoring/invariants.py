@@ -33,9 +33,9 @@ from landed.worker.definitions.signatures import to_comparable
 SHOWN_MAX: Final = 20
 """The maximum number of violations that are reported per check."""
 NEWEST_CHECKED: Final = 100
-"""The number of each table's rows that are checked without the history."""
+"""The number of each table's rows that are checked if ``with_history`` is false."""
 PAYLOADS_READ: Final = 1000
-"""The number of recent effects whose fingerprints are recomputed with the history."""
+"""The number of recent effects whose fingerprints are recomputed if ``with_history`` is true."""
 
 _TERMINAL = [state.value for state in TERMINAL]
 

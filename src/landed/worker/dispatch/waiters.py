@@ -91,7 +91,7 @@ class Waiters:
     async def wait(
         self, subject: Hashable, find_unfinished: FindUnfinished, *, deadline: float
     ) -> None:
-        """Return when ``find_unfinished`` omits ``subject``, or at ``deadline``, a time like ``now_s``."""
+        """Return when ``find_unfinished`` omits ``subject``, or at ``deadline``, on the clock of ``blocking.now_s``."""
         waiter_class = _WaitingThread if blocking.is_blocking() else _WaitingTask
         waiter = waiter_class(subject, deadline)
         with self._lock:
