@@ -44,10 +44,6 @@ S = TypeVar("S")
 
 _RESTARTS_MAX: Final = 3
 """Evictions allowed during one catch-up. More indicate that the projection is too small."""
-_NO_MORE_FILTERS: Final = ReadFilters()[1:]
-
-_tuple_new = tuple.__new__
-"""Builds named tuples on the hot path, at a third of the constructor's cost."""
 
 
 class CannotFold(NamedTuple):
@@ -226,9 +222,7 @@ async def _fold_to_end(
     while True:
         base = view.version
         try:
-            # Equal to ReadFilters(from_version=base + 1), but faster.
-            filters = _tuple_new(ReadFilters, (base + 1, *_NO_MORE_FILTERS))
-            page = await reader.page(_tuple_new(Read, (view.key, filters)))
+            page = await reader.page(Read(view.key, ReadFilters(from_version=base + 1)))
         except AggregateMissingError:
             missing = await _classify_missing(reader, view, verify_missing=verify_missing)
             if missing is not None:

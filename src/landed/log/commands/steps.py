@@ -88,9 +88,6 @@ _MAY_BE_STALE: Final = (
 _REVERSIBLE: Final = (StepResult.CONFLICT, StepResult.IN_FLIGHT, StepResult.MISSING)
 """Rejections that may be caused by a write that is not durable yet."""
 
-_tuple_new = tuple.__new__
-"""Builds named tuples on the hot path, at a third of the constructor's cost."""
-
 
 class Execution(Generic[S, R]):
     """The mutable state of one command while ``SafeLoop.execute`` runs it."""
@@ -391,18 +388,15 @@ async def record_result(execution: Execution[S, R]) -> StepResult:
     for index, part in enumerate(parts):
         state = execution.next_states[index]
         version = next(committed_versions) if part.events else execution.attempt.guards[index]
-        recorded: RecordedResult[S] = _tuple_new(
-            RecordedResult, (state, version, fingerprint, True, None)
-        )
+        recorded = RecordedResult(state, version, fingerprint)
         execution.recorded_results[index] = recorded
         if not part.events:
             continue
-        entry = _tuple_new(ResultEntry, (execution.event_id, recorded, life_ms))
+        entry = ResultEntry(execution.event_id, recorded, life_ms)
         base = execution.attempt.guards[index]
         newest_ms = execution.views[index].newest_ms
         client_seq = part.events[-1].client_seq
-        fields = (part.key, base, state, version, client_seq, newest_ms, (entry,))
-        advances.append(_tuple_new(Advance, fields))
+        advances.append(Advance(part.key, base, state, version, client_seq, newest_ms, (entry,)))
     if len(advances) > 1:
         advances.sort(key=lambda advance: advance.key)
     try:
@@ -596,7 +590,7 @@ def _build_write(execution: Execution[S, R], decision: Accept) -> None:
         events = []
         for client_seq, new_event in enumerate(new_events, first_seq):
             major, value, minor, event_ms, iv = new_event
-            event = _tuple_new(Event, (client_seq, 0, event_id, event_ms, major, minor, value, iv))
+            event = Event(client_seq, 0, event_id, event_ms, major, minor, value, iv)
             # Fold before sending, so that a bug in the domain cannot hide a successful write.
             state = fold(state, event, key)
             events.append(event)
@@ -607,15 +601,15 @@ def _build_write(execution: Execution[S, R], decision: Accept) -> None:
         is_written = bool(events)
         if not is_written:
             skipped_parts.append(len(states) - 1)
-        part = (key, tuple(events), version, is_written and version == 0, is_written)
-        parts.append(_tuple_new(Part, part))
+        is_new = is_written and version == 0
+        parts.append(
+            Part(key, tuple(events), version, allow_create=is_new, enforce_sequence=is_written)
+        )
     if (epoch := execution.reader.epoch) is not None:
         parts.append(build_epoch_guard(views[0].key.org, *epoch))
-    execution.attempt = _tuple_new(
-        WriteAttempt, (client_seqs, tuple(expected_versions), tuple(skipped_parts))
-    )
+    execution.attempt = WriteAttempt(client_seqs, tuple(expected_versions), tuple(skipped_parts))
     execution.next_states = tuple(states)
-    execution.write = _tuple_new(Write, (execution.identity.client_id, tuple(parts), None))
+    execution.write = Write(execution.identity.client_id, tuple(parts))
 
 
 def _check_fingerprint(

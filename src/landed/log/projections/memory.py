@@ -16,8 +16,6 @@ from landed.log.projections.base import Advance, Domain, ExpiringResult, ResultE
 
 S = TypeVar("S")
 
-_tuple_new = tuple.__new__
-"""Builds named tuples on the hot path, at a third of the constructor's cost."""
 
 AGGREGATES_MAX: Final = 100_000
 """The default capacity. It takes about 100 MB with small states."""
@@ -56,7 +54,7 @@ class _Aggregate(Generic[S]):
         """Add command results to this aggregate's cache, occasionally deleting the expired ones."""
         for event_id, recorded, life_ms in entries:
             stored = self.recorded_results.get(event_id.int)
-            entry = _tuple_new(ExpiringResult, (recorded, now_ms + life_ms))
+            entry = ExpiringResult(recorded, now_ms + life_ms)
             self.recorded_results[event_id.int] = entry if stored is None else merge(stored, entry)
         if len(self.recorded_results) >= self.sweep_at:
             self.recorded_results = {
@@ -155,7 +153,7 @@ class MemoryProjection(Generic[S]):
         entry = None if event_id is None else aggregate.recorded_results.get(event_id.int)
         if entry is not None and entry.expires_at_ms <= self._clock.monotonic_ms():
             entry = None
-        view = (
+        return View(
             key,
             aggregate.state if aggregate.version else domain.initial(key),
             aggregate.version,
@@ -164,7 +162,6 @@ class MemoryProjection(Generic[S]):
             aggregate.newest_ms,
             None if entry is None else entry.recorded,
         )
-        return _tuple_new(View, view)
 
     def _admit(self, step: Advance[S]) -> _Aggregate[S]:
         aggregate = _Aggregate(step.state)
