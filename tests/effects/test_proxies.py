@@ -29,19 +29,23 @@ def bank(tmp_path):
     subprocess.run(
         [*command.split(), "-keyout", pem, "-out", pem], check=True, capture_output=True, timeout=60
     )
-    own, proxys = (ssl.create_default_context(ssl.Purpose.CLIENT_AUTH, cafile=pem) for _ in "12")
+    own = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH, cafile=pem)
+    proxy_tls = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH, cafile=pem)
     own.load_cert_chain(pem)
     own.verify_mode = ssl.CERT_REQUIRED
-    proxys.load_cert_chain(pem)
+    proxy_tls.load_cert_chain(pem)
 
     class Tunnel(socketserver.BaseRequestHandler):
         def handle(self):
-            with suppress(OSError), proxys.wrap_socket(self.request, server_side=True) as near:
+            with suppress(OSError), proxy_tls.wrap_socket(self.request, server_side=True) as near:
                 tunnels.append(target := near.recv(65536).split()[1].decode())
                 with socket.create_connection(("127.0.0.1", int(target.split(":")[1]))) as remote:
                     near.sendall(b"HTTP/1.1 200 OK\r\n\r\n")
-                    while data := (one := select.select([near, remote], [], [])[0][0]).recv(65536):
-                        (remote if one is near else near).sendall(data)
+                    while True:
+                        sender = select.select([near, remote], [], [])[0][0]
+                        if not (data := sender.recv(65536)):
+                            break
+                        (remote if sender is near else near).sendall(data)
 
     with (
         serve(tls=own) as (url, received),

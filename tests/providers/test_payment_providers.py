@@ -207,7 +207,8 @@ def test_a_failed_paypal_certificate_download_gives_503_and_downloads_are_rate_l
         lambda: httpx.Response(404): 401,
         lambda: expired: 401,
     }
-    for downloads.respond, status in failures.items():
+    for respond, status in failures.items():
+        downloads.respond = respond
         assert [verify(genuine), verify(genuine, CERTIFICATE_URL + "0")] == [status, 503]
         downloads.now_ms += 1000
     downloads.respond = None

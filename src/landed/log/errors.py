@@ -177,7 +177,7 @@ class BusyError(LogRejectedError):
     code = 11000
 
     def __init__(self, *, retry_after_s: float | None = None, code: int = 11000) -> None:
-        super().__init__("The node is busy. Retry after a delay.", code=code)
+        super().__init__("The log is busy or unreachable. Retry after a delay.", code=code)
         self.retry_after_s = retry_after_s
 
 
