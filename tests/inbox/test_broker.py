@@ -6,6 +6,7 @@ import secrets
 import ssl
 import struct
 import time
+import traceback
 from dataclasses import dataclass
 from itertools import pairwise
 from typing import Any
@@ -457,6 +458,43 @@ async def test_an_invalid_inbox_or_outbox_option_raises_by_startup_without_revea
     assert problem in str(raised.value)
     assert "hunter2" not in str(raised.value)
     assert ("LANDED_DEV" in str(raised.value)) is (url is None)
+
+
+@pytest.mark.parametrize("scheme", ["kafka", "amqp", "nats"])
+@pytest.mark.parametrize(
+    "rest",
+    [
+        *(
+            f"u:hunter2@{hosts}/q"
+            for hosts in ("a,,b", "a,b:65536", "a;b", "a..b", "a,[b]", "[::1")
+        ),
+        "u:hunter2/q",
+        "u:hunter2%40a:1/q",
+        "u:1/a?hunter2@a/q",
+    ],
+)
+async def test_a_malformed_host_is_rejected_at_startup_without_the_password(
+    tmp_path, caplog, scheme, rest
+):
+    for declare in (Landed.inbox, Landed.outbox):
+        landed = Landed("tests", sessionmaker(create_engine(f"sqlite:///{tmp_path}/app.sqlite")))
+        with pytest.raises(ConfigurationError, match="not a broker URL") as raised:  # noqa: PT012
+            declare(landed, "orders", f"{scheme}://{rest}")
+            await landed.start()
+        assert "hunter2" not in "".join(traceback.format_exception(raised.value)) + caplog.text
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("scheme", ["kafka", "amqps", "nats+tls"])
+@pytest.mark.parametrize(
+    "hosts", ["a:1,[::1]:2,[fe80::1%25eth0]", "u:p,@[w@my_host.,भारत.in:65535"]
+)
+async def test_a_broker_url_may_list_hosts_of_any_form(tmp_path, scheme, hosts):
+    landed = Landed("tests", sessionmaker(create_engine(f"sqlite:///{tmp_path}/app.sqlite")))
+    landed.inbox("orders", f"{scheme}://{hosts}/q")
+    landed.outbox("stock", f"{scheme}://{hosts}/q")
+    await landed.start()
+    await landed.close()
 
 
 async def test_development_mode_logs_the_fix_for_an_inbox_without_a_key(

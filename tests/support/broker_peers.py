@@ -11,6 +11,8 @@ from typing import Any, NamedTuple, Self
 from tests.support.brokers import Broker
 
 STRUCTURED = "application/cloudevents+json"
+QUEUE_ARGUMENTS = {"x-queue-type": "quorum", "x-single-active-consumer": True}
+"""The RabbitMQ queue that the guide teaches."""
 
 
 class Raw(NamedTuple):
@@ -135,8 +137,7 @@ class RabbitMqPeer(Peer):
         return connection
 
     async def _create(self, name: str) -> None:
-        arguments = {"x-queue-type": "quorum"}
-        queue = await self.channel.declare_queue(name, durable=True, arguments=arguments)
+        queue = await self.channel.declare_queue(name, durable=True, arguments=QUEUE_ARGUMENTS)
         await queue.bind(await self.channel.declare_exchange(name, "topic", durable=True), "#")
 
     async def _send(self, name: str, messages: Sequence[Raw]) -> None:
@@ -154,10 +155,12 @@ class RabbitMqPeer(Peer):
                 raise result
 
     async def _read_all(self, name: str) -> list[Raw]:
-        queue, found = await self.channel.get_queue(name), []
-        while one := await queue.get(no_ack=True, fail=False):
-            found.append(Raw(one.body, {**one.headers, "content-type": one.content_type}))
-        return found
+        # A queue with a single active consumer does not support basic.get.
+        async with self.client.channel() as channel:
+            queue, arrived = await channel.get_queue(name), asyncio.Queue()
+            await queue.consume(arrived.put, no_ack=True)
+            stored = [await arrived.get() for _ in range(queue.declaration_result.message_count)]
+        return [Raw(one.body, {**one.headers, "content-type": one.content_type}) for one in stored]
 
 
 class NatsPeer(Peer):

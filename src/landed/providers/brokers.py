@@ -12,10 +12,11 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import datetime
 from importlib import import_module
+from ipaddress import IPv6Address
+from itertools import cycle, islice
 from typing import Any, Final, Generic, TypeVar
-from urllib.parse import parse_qsl, unquote, urlsplit
+from urllib.parse import SplitResult, parse_qsl, unquote, urlsplit
 
-from landed._internal.config import redacted
 from landed._internal.errors import ConfigurationError, install_hint
 from landed._internal.task_errors import InvalidOptionError
 from landed.inbox.reader import Reader
@@ -31,7 +32,9 @@ LAG_EVERY_S: Final = 2.0
 REQUEST_S: Final = 10.0
 """The time limit for connecting, and for each request to a broker."""
 _CLOSE_S: Final = 2.0
-_HOST: Final = re.compile(r"(\[[^]]+\]|[^\s:]+)(:\d{1,5})?")
+_LABEL: Final = r"[-\w\xa1-\U0010ffff]+"
+_HOST: Final = re.compile(rf"(?:\[(?P<ipv6>.+)\]|{_LABEL}(?:\.{_LABEL})*\.?)(?::(?P<port>[0-9]+))?")
+_PORT_MAX: Final = 65535
 _ADAPTERS: Final = {
     "kafka": "kafka",
     "kafka+tls": "kafka",
@@ -82,7 +85,7 @@ class BrokerAddress:
 
     label: str
     """The inbox or outbox, for error messages."""
-    url: str = field(repr=False)
+    url: SplitResult = field(repr=False)
     scheme: str
     hosts: list[str]
     user: str | None
@@ -96,34 +99,56 @@ class BrokerAddress:
         """Parse a Kafka, RabbitMQ or NATS URL into an ``BrokerAddress``.
 
         Raises:
-            ConfigurationError: The scheme is not supported, or the host or destination is missing.
+            ConfigurationError: The scheme is not supported, a host is malformed, or the name is missing.
         """
         with suppress(ValueError):
-            parts = urlsplit(url)
-            account, _, hosts = parts.netloc.rpartition("@")
+            # urlsplit rejects an IPv6 address in a list of hosts.
+            parts = urlsplit(url.replace("[", "%5B").replace("]", "%5D"))
+            account, _, host_list = parts.netloc.rpartition("@")
+            hosts = host_list.replace("%5B", "[").replace("%5D", "]").split(",")
+            query = dict(parse_qsl(parts.query, keep_blank_values=True))
             user, _, password = map(unquote, account.partition(":"))
             name = unquote(parts.path.rpartition("/")[2])
             is_nested = parts.path.count("/") > (2 if parts.scheme.startswith("amqp") else 1)
             # A password with an unescaped "/" ends the host early, and would appear in the client's errors.
-            has_hosts = all(map(_HOST.fullmatch, hosts.split(","))) and "@" not in parts.path
+            has_hosts = all(map(_is_host, hosts)) and "@" not in "".join([parts.path, *query])
             is_complete = parts.scheme in _ADAPTERS and has_hosts and name
             if is_complete and not (is_nested or parts.fragment):
                 return cls(
                     label=label,
-                    url=url,
+                    url=parts,
                     scheme=parts.scheme,
-                    hosts=hosts.split(","),
+                    hosts=hosts,
                     user=user or None,
                     password=password or None,
                     name=name,
-                    query=dict(parse_qsl(parts.query, keep_blank_values=True)),
+                    query=query,
                     options=options or {},
                 )
+        # The URL is not quoted, because any part of a malformed one may be the password.
         raise InvalidOptionError(
-            f"{label}: {redacted(url)} is not a broker URL. Write kafka://HOST:PORT/TOPIC, "
-            "amqp://HOST/[VHOST/]NAME or nats://HOST/SUBJECT. For TLS, use kafka+tls, amqps or nats+tls. "
-            "Percent-encode special characters in the password and the name."
+            f"{label}: The address is not a broker URL. Write kafka://HOSTS/TOPIC, amqp://HOSTS/[VHOST/]NAME "
+            "or nats://HOSTS/SUBJECT, where HOSTS is like user:password@host:1234,host2:1234. For TLS, use "
+            "kafka+tls, amqps or nats+tls. Percent-encode special characters in the password and the name."
         )
+
+    def with_failover(self, connect: Callable[[str], Awaitable[C]]) -> Callable[[], Awaitable[C]]:
+        """Return a function that calls ``connect`` with each host, until one succeeds.
+
+        Each call starts after the host that was tried last, because that one has probably failed.
+        """
+        hosts = cycle(self.hosts)
+
+        async def connect_to_any() -> C:
+            failures = []
+            for host in islice(hosts, len(self.hosts)):
+                try:
+                    return await connect(host)
+                except Exception as e:  # noqa: BLE001  # each client has its own
+                    failures.append(f"{host}: {format_error(e)}")
+            raise ConnectionError("; ".join(failures))
+
+        return connect_to_any
 
     def error(self, problem: str) -> ConfigurationError:
         """Return a ``ConfigurationError`` that names the inbox or outbox that uses this broker URL."""
@@ -192,6 +217,14 @@ class BrokerAddress:
                 f"cafile={cafile} cannot be loaded: {e}. Pass the path of a CA certificate in "
                 "PEM format."
             ) from None
+
+
+def _is_host(host: str) -> bool:
+    """Return whether this is ``HOST[:PORT]``. Raise ``ValueError`` for an invalid IPv6 address."""
+    match = _HOST.fullmatch(host)
+    if match and match["ipv6"]:
+        IPv6Address(match["ipv6"])
+    return match is not None and int(match["port"] or 0) <= _PORT_MAX
 
 
 def to_text(value: object) -> str:

@@ -226,10 +226,10 @@ def _create_connector(address: BrokerAddress) -> Callable[[], Awaitable[Client]]
         options["token"] = address.user
     context = address.tls_context("tls")
     options["tls"] = context
-    servers = [f"nats://{host}" for host in address.hosts]
 
-    async def connect() -> Client:
+    async def connect(host: str) -> Client:
         client = Client() if context is None else _TlsClient()
+        servers = [f"nats://{host}"]
         last_errors: list[Exception] = []
 
         async def remember(error: Exception) -> None:
@@ -247,7 +247,7 @@ def _create_connector(address: BrokerAddress) -> Callable[[], Awaitable[Client]]
             raise
         return client
 
-    return connect
+    return address.with_failover(connect)
 
 
 def _to_message(message: Msg) -> Message:

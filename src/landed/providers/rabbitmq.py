@@ -7,9 +7,8 @@ import re
 from collections.abc import AsyncGenerator, Awaitable, Callable
 from contextlib import suppress
 from datetime import UTC
-from functools import partial
 from typing import Any, Final, NamedTuple, cast
-from urllib.parse import urlencode, urlsplit
+from urllib.parse import urlencode
 
 import aio_pika
 from aio_pika.abc import AbstractChannel, AbstractConnection, AbstractExchange
@@ -77,10 +76,8 @@ class RabbitMqReader:
                 ready_count = min(deliveries.qsize(), BATCH_SIZE - 1)
                 batch += [deliveries.get_nowait() for _ in range(ready_count)]
                 if channel.is_closed or tag not in channel.consumers:
-                    raise ConnectionError(
-                        f"The broker closed the consumer of {self._queue}. Check that the queue "
-                        "still exists."
-                    )
+                    # If the queue was deleted, the next attempt reports that.
+                    raise ConnectionError(f"The broker closed the consumer of {self._queue}.")
                 yield MessageBatch([_to_message(delivery) for delivery in batch], lag)
                 if batch:
                     await channel.basic_ack(batch[-1].delivery_tag or 0, multiple=True)
@@ -100,7 +97,8 @@ class RabbitMqReader:
         state = await channel.queue_declare(self._queue, passive=True, timeout=REQUEST_S)
         if (state.consumer_count or 0) > consumers:
             raise ConnectionError(
-                f"The queue {self._queue} has another consumer. Give this inbox a queue of its own."
+                f"The queue {self._queue} has another consumer. Give this inbox a queue of its own. "
+                "If a node or a worker has failed, its consumer counts until RabbitMQ removes it."
             )
         return state.message_count
 
@@ -184,18 +182,17 @@ def _create_connector(address: BrokerAddress) -> Callable[[], Awaitable[Abstract
     longer be acknowledged.
     """
     address.check_options(aio_pika.connect, _RESERVED)
-    if len(address.hosts) > 1:
-        raise address.error(
-            "The URL has several hosts, but an AMQP URL has one host. Use the address of a load balancer."
-        )
-    parts = urlsplit(address.url)
     query = urlencode(
         {name: value for name, value in address.query.items() if name in _CLIENT_PARAMETERS}
     )
-    url = parts._replace(path=parts.path.rpartition("/")[0] or "/", query=query).geturl()
-    options: dict[str, Any] = {"timeout": REQUEST_S, **address.options}
+    url = address.url._replace(path=address.url.path.rpartition("/")[0] or "/", query=query)
+    account = "".join(url.netloc.rpartition("@")[:2])
+    # A frozen node must leave time for the next.
+    options: dict[str, Any] = {"timeout": REQUEST_S / min(len(address.hosts), 3), **address.options}
     options["ssl_context"] = address.tls_context("ssl_context")
-    return partial(aio_pika.connect, url, **options)
+    return address.with_failover(
+        lambda host: aio_pika.connect(url._replace(netloc=account + host).geturl(), **options)
+    )
 
 
 def _to_message(delivery: DeliveredMessage) -> Message:

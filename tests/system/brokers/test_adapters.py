@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+import socket
 import ssl
 import tracemalloc
 from contextlib import aclosing, asynccontextmanager
@@ -22,8 +23,9 @@ from landed._internal.clock import SystemClock
 from landed.outbox import Delivered, OutgoingMessage
 from landed.providers.brokers import BATCH_SIZE, create_reader, create_sink
 from landed.testing import check_broker
-from tests.support.broker_peers import Raw, cloudevent, peer_of
+from tests.support.broker_peers import QUEUE_ARGUMENTS, Raw, cloudevent, peer_of
 from tests.support.brokers import free_ports
+from tests.support.pages import Page
 from tests.support.sqlite import wal_url
 
 
@@ -100,6 +102,51 @@ async def test_the_broker_adapter_passes_the_conformance_tests(broker, name):
 async def test_the_adapter_reports_an_unreachable_broker(broker, name):
     url = broker.url(name).replace(str(broker.port), str(free_ports(1)[0]))
     await check_broker(reader(url), sink(url), is_down=True)
+
+
+@pytest.fixture(params=["dead", "frozen"])
+def failed_host(request):
+    with socket.socket() as server:
+        server.bind(("127.0.0.1", 0))
+        if request.param == "frozen":
+            server.listen()
+        yield f"127.0.0.1:{server.getsockname()[1]}"
+
+
+async def test_a_url_whose_first_host_has_failed_works_at_the_first_attempt(
+    broker, name, failed_host
+):
+    async with peer_of(broker) as peer:
+        await peer.create(name)
+    source, target = (
+        url.replace("127.0.0.1", f"{failed_host},127.0.0.1")
+        for url in (broker.inbox_url(name), broker.url(name))
+    )
+    async with aclosing_sink(create_sink("Outbox test", None, target, 20.0)) as opened:
+        assert isinstance(await opened.send(outgoing()), Delivered)
+    async with aclosing(reader(source).read("g")) as batches:
+        while not (messages := (await anext(batches)).messages):
+            pass
+    assert [message.body for message in messages] == [outgoing().cloudevent()]
+
+
+@pytest.mark.only_on("rabbitmq")
+async def test_each_rabbitmq_host_gets_the_account_the_vhost_and_tls(broker, name, failed_host):
+    async with peer_of(broker) as peer:
+        await peer.create(name)
+    url = f"{broker.tls_url(f'%2F/{name}')}?cafile={broker.ca}".replace("%40", "@")
+    url = url.replace("127.0.0.1", f"[::1]:1,{failed_host},127.0.0.1")
+    async with aclosing_sink(create_sink("Outbox test", None, url, 20.0)) as opened:
+        assert isinstance(await opened.send(outgoing()), Delivered)
+
+
+@pytest.mark.only_on("rabbitmq")
+async def test_a_dead_host_does_not_hide_a_wrong_password(broker, name, caplog):
+    caplog.set_level("INFO")
+    url = broker.url(name).replace("s3cret", "hunter2,").replace(f"/{name}", f",127.0.0.1:1/{name}")
+    error = (await send_one(url)).error
+    assert "ACCESS_REFUSED" in error
+    assert "hunter2" not in error + caplog.text
 
 
 async def test_a_missing_topic_or_queue_is_reported_as_a_broker_outage(broker, name):
@@ -404,13 +451,52 @@ async def test_an_unroutable_rabbitmq_message_counts_as_delivered_only_with_unro
 
 
 @pytest.mark.only_on("rabbitmq")
-async def test_reading_a_rabbitmq_queue_that_has_another_consumer_raises(broker, name):
+@pytest.mark.parametrize("type", ["quorum", "classic"])
+@pytest.mark.parametrize("arguments", [{}, QUEUE_ARGUMENTS], ids=["plain", "single-active"])
+async def test_a_rabbitmq_reader_raises_until_the_other_consumer_has_left_and_then_continues_in_order(
+    broker, name, type, arguments
+):
     async with peer_of(broker) as peer:
+        await peer.create(name + "in")
+        arguments = arguments | {"x-queue-type": type}
+        queue = await peer.channel.declare_queue(name, durable=True, arguments=arguments)
+        await queue.bind(name + "in", "#")
+        await peer.send(name + "in", Raw(b"1"))
+        async with aclosing(reader(broker.url(name)).read("g")) as first:
+            while not (await anext(first)).messages:
+                pass
+            with pytest.raises(ConnectionError, match="another consumer"):
+                await anext(reader(broker.url(name)).read("g"))
+        await peer.send(name + "in", Raw(b"2"))
+        while (await queue.declare()).consumer_count:
+            pass
+    bodies = []
+    async with aclosing(reader(broker.url(name)).read("g")) as second:
+        while b"2" not in bodies:
+            bodies += [message.body for message in (await anext(second)).messages]
+    assert bodies == [b"1", b"2"]
+
+
+@pytest.mark.only_on("rabbitmq")
+async def test_the_guide_declares_the_queue_that_the_tests_use(broker):
+    async with peer_of(broker) as peer:
+        await peer.create("orders")
+        # RabbitMQ rejects a second declaration with other arguments.
+        await Page("docs/guides/brokers.md", channel=peer.channel).run("declare_queue")
+
+
+@pytest.mark.only_on("rabbitmq")
+async def test_a_deleted_rabbitmq_queue_is_reported_by_the_next_attempt(broker, name):
+    source = reader(broker.url(name))
+    async with peer_of(broker) as peer, aclosing(source.read("g")) as batches:
         await peer.create(name)
-    async with aclosing(reader(broker.inbox_url(name)).read("g")) as first:
-        await anext(first)
-        with pytest.raises(ConnectionError, match="another consumer"):
-            await anext(reader(broker.inbox_url(name)).read("g"))
+        await anext(batches)
+        await peer.channel.queue_delete(name)
+        with pytest.raises(Exception, match=rf"closed the consumer of {name}\.$|NOT_FOUND"):
+            async for _ in batches:
+                pass
+    with pytest.raises(Exception, match=f"no queue '{name}'"):
+        await anext(source.read("g"))
 
 
 @pytest.mark.only_on("kafka", "rabbitmq", "nats")
