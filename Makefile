@@ -103,6 +103,10 @@ test-brokers: $(VENV)/.slow ## The inbox and the outbox on Kafka, RabbitMQ and N
 	$(BIN)/python -m tests.support.brokers
 	LANDED_TEST_BROKERS=kafka,rabbitmq,nats $(BIN)/python -m pytest -q -m 'not long' tests/system/brokers
 
+.PHONY: test-broker-clusters
+test-broker-clusters: setup ## Killed, frozen and restarted nodes of Kafka and RabbitMQ; installs both; options: ARGS=--help
+	$(BIN)/python -m tests.system.broker_clusters $(ARGS)
+
 test-debian-postgres: $(VENV)/.slow ## The tests that use PostgreSQL, on the server that the distribution installed
 	LANDED_TEST_POSTGRES=debian $(PYTEST) -m 'postgres and not long'
 
@@ -122,7 +126,7 @@ test-dist: setup dist ## Check the contents of dist/, and run each extra alone i
 test-versions: $(VENV)/.release ## Test Python 3.11 with the lowest dependencies, and 3.14 with the newest; options: ARGS=--help
 	$(BIN)/python -m tools.versions $(ARGS)
 
-test-release: test-deployment test-upgrade test-ordinary test-cluster test-debian-postgres ## What CI leaves out: four rehearsals, a second PostgreSQL, more tests of versions, loads and mutations
+test-release: test-deployment test-upgrade test-ordinary test-cluster test-broker-clusters test-debian-postgres ## What CI leaves out: the rehearsals, a second PostgreSQL, more tests of versions, loads and mutations
 	$(MAKE) --no-print-directory test-versions ARGS=--release
 	$(PYTEST) -m long tests/system/cost tests/simulation/test_mutations.py
 

@@ -45,6 +45,7 @@ _POM = f"""<project>
 
 def install() -> None:
     """Download Kafka and RabbitMQ, unless they are cached."""
+    _tool("java", "default-jre-headless")
     if not (_KAFKA / "ready").exists():
         _KAFKA.mkdir(parents=True, exist_ok=True)
         (_KAFKA / "pom.xml").write_text(_POM)
@@ -85,9 +86,9 @@ class Broker:
     kind: str
     scheme: str
 
-    def __init__(self, home: Path) -> None:
+    def __init__(self, home: Path, ports: list[int] | None = None) -> None:
         self.home = home
-        self.port, self.tls_port, *self._other_ports = free_ports(4)
+        self.port, self.tls_port, *self._other_ports = ports or free_ports(4)
         authority = Authority(home)
         self.ca, self._certificate = authority.ca, authority.issue("localhost")
         self._environment = dict(os.environ)
@@ -177,10 +178,15 @@ broker.heartbeat.interval.ms=500
 log.cleaner.enable=false
 log.index.size.max.bytes=65536
 """)
+        return self._format_storage(settings)
+
+    def _format_storage(self, settings: Path) -> list[str]:
+        """Create the data folder, and return the start command."""
         java = [*_JAVA, "-Xmx384m", "-cp", f"{_KAFKA}/libs/*"]
         cluster = ["-t", "bGFuZGVkLWxhbmRlZC1sYQ", "-c", str(settings)]
         format_ = [*java, "kafka.tools.StorageTool", "format", *cluster]
-        subprocess.run(format_, check=True, timeout=900)
+        done = subprocess.run(format_, check=False, capture_output=True, text=True, timeout=900)
+        assert done.returncode == 0, done.stdout + done.stderr
         return [*java, "kafka.Kafka", str(settings)]
 
 
@@ -200,7 +206,7 @@ max_message_size = 1048576
 """)
         (self.home / "plugins").write_text("[].")
         self._environment |= {
-            "PATH": f"{_RABBITMQ / 'bin'}:{os.environ['PATH']}",
+            "PATH": f"{_RABBITMQ / 'bin'}:{_RABBITMQ / 'lib/erlang/bin'}:{os.environ['PATH']}",
             "CONDA_PREFIX": str(_RABBITMQ),
             "HOME": str(self.home),
             "ERL_EPMD_ADDRESS": "127.0.0.1",
@@ -213,9 +219,9 @@ max_message_size = 1048576
             "RABBITMQ_ENABLED_PLUGINS_FILE": str(self.home / "plugins"),
             "RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS": "+sbwt none +sbwtdcpu none +sbwtdio none",
         }
-        server = "rabbitmq-server" if (_RABBITMQ / "ready").exists() else _DEBIAN_RABBITMQ
+        self._server = "rabbitmq-server" if (_RABBITMQ / "ready").exists() else _DEBIAN_RABBITMQ
         # Erlang would otherwise start epmd as a daemon, which outlives the tests.
-        return ["sh", "-c", f"epmd & exec {server}"]
+        return ["sh", "-c", f"epmd & exec {self._server}"]
 
     def url(self, name: str) -> str:
         return super().url(name).replace("//", f"//{ACCOUNT}@", 1)
