@@ -133,15 +133,17 @@ def main(arguments: list[str] | None = None) -> None:
     Raises:
         SystemExit: Always.
     """
-    for stream in (sys.stdout, sys.stderr):
-        # On Windows, redirected output uses a code page that cannot represent all event data.
-        if isinstance(stream, io.TextIOWrapper) and stream.encoding != "utf-8":
-            stream.reconfigure(encoding="utf-8", errors="backslashreplace")
     sys.exit(run(sys.argv[1:] if arguments is None else arguments))
 
 
-def run(arguments: list[str], command: Any = None, name: str = "landed") -> int:
+def run(
+    arguments: list[str], command: Any = None, name: str = "landed", *, owns_output: bool = True
+) -> int:
     """Run one command and return its exit code. Print a failure as one line."""
+    for stream in (sys.stdout, sys.stderr):
+        # On Windows, redirected output uses a code page that cannot represent all event data.
+        if isinstance(stream, io.TextIOWrapper) and stream.encoding != "utf-8":
+            stream.reconfigure(encoding="utf-8" if owns_output else None, errors="backslashreplace")
     if not __debug__:
         return _report_failure("Landed relies on assertions. Run it without -O.", EXIT_FAILED)
     if arguments == ["--version"]:

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import shlex
 from typing import TYPE_CHECKING, Annotated
 
 import msgspec
 import typer
 
+from landed._internal.process import quote_argument
 from landed.cli.app import PROGRAM, TARGET
 from landed.cli.operator import CommandResult, command, report_interruption, run_pages
 from landed.cli.pauses import NameArgument
@@ -88,7 +88,7 @@ def _format_preview(preview: Preview) -> CommandResult:
         if not preview.is_paused:
             lines.append("It is not paused, so workers keep starting its work. See `landed pause`.")
         lines.append(
-            f"To cancel the waiting calls, run: {PROGRAM.get()} cancel function {shlex.quote(name)} "
+            f"To cancel the waiting calls, run: {PROGRAM.get()} cancel function {quote_argument(name)} "
             f"--as-of {preview.as_of} --at-most {preview.waiting + preview.sent} "
             f'--reason "…" --yes{TARGET.get()}'
         )

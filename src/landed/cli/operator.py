@@ -6,7 +6,6 @@ import getpass
 import inspect
 import json
 import os
-import shlex
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager
 from datetime import UTC, datetime
@@ -24,6 +23,7 @@ from landed._internal.errors import (
     StorageError,
     UnsafeFileError,
 )
+from landed._internal.process import quote_argument
 from landed.cli.app import EXIT_INTERRUPTED, TARGET, adapt_hints, echo
 
 if TYPE_CHECKING:
@@ -274,8 +274,8 @@ def require_store(app: Landed | None) -> StoreHooks:
 def _format_target(url: str | None, app: str | None) -> str:
     """Return the option that named the database, with a placeholder for a URL with credentials."""
     if url is not None:
-        return f" --database {shlex.quote(url) if redacted(url) == url else 'URL'}"
-    return "" if app is None else f" --app {shlex.quote(app)}"
+        return f" --database {quote_argument(url) if redacted(url) == url else 'URL'}"
+    return "" if app is None else f" --app {quote_argument(app)}"
 
 
 def _option(name: str, kind: Any, default: Any) -> inspect.Parameter:

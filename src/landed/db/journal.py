@@ -3,17 +3,17 @@
 from __future__ import annotations
 
 import logging
-import shlex
 import sqlite3
 from typing import Final
 
 from sqlalchemy import Connection
 
+from landed._internal.process import quote_argument
 from landed._internal.sqlite_files import check_mount
 
 _ENABLE_WAL: Final = (
-    "To enable WAL, run: sqlite3 {file} 'PRAGMA journal_mode = WAL'. A copy of that file alone then lacks "
-    "recent commits, so back it up with VACUUM INTO, and mount its directory in a container."
+    f"To enable WAL, run: sqlite3 {{file}} {quote_argument('PRAGMA journal_mode = WAL')}. A copy of that file "
+    "alone then lacks recent commits, so back it up with VACUUM INTO, and mount its directory in a container."
 )
 _LOCK_ADVICE: Final = (
     "SQLite has one writer, so commit an earlier write first, such as one in a request's dependency or "
@@ -48,7 +48,7 @@ def advise_on_journal(conn: Connection) -> list[str]:
     problem = (
         f'{path} is not in WAL mode, so a long read makes writes fail with "database is locked".'
     )
-    return [f"{problem} {_ENABLE_WAL.format(file=shlex.quote(path))}"]
+    return [f"{problem} {_ENABLE_WAL.format(file=quote_argument(path))}"]
 
 
 def warn_about_journal(conn: Connection) -> None:

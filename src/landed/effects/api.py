@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import math
+import os
 import ssl
+import sys
 import sysconfig
 import traceback
 from collections.abc import Callable, Mapping, Sequence
@@ -38,7 +40,7 @@ _DEFAULT_CONTRACT: Final = Contract(
     ambiguity_reason="an operator decides when no retry or lookup is safe",
 )
 _TTL_MIN: Final = timedelta(minutes=5)
-_LIBRARY_FOLDERS: Final = (str(Path(__file__).parents[1]) + "/", sysconfig.get_path("stdlib"))
+_LIBRARY_FOLDERS: Final = (str(Path(__file__).parents[1]) + os.sep, sysconfig.get_path("stdlib"))
 
 
 class Api:
@@ -441,6 +443,8 @@ def _add_idempotency(name: str, contract: Contract, ttl: object) -> Contract:
 
 def _fake_response(request: httpx.Request) -> httpx.Response:
     line = f"{request.method} {request.url} {request.content.decode(errors='replace')}"
-    print(f"pretended: {printable(line)}", flush=True)  # noqa: T201  # `landed dev` shows these requests
+    encoding = getattr(sys.stdout, "encoding", None) or "utf-8"  # a code page, in a pipe on Windows
+    line = printable(line).encode(encoding, "backslashreplace").decode(encoding)
+    print(f"pretended: {line}", flush=True)  # noqa: T201  # `landed dev` shows these requests
     # A browser that is redirected to the API's page arrives at the page that sends test events.
     return httpx.Response(200, json={"id": "pretended", "url": "/landed/dev"})

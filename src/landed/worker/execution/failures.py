@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import linecache
 import logging
+import os
 import random
 import re
 import sysconfig
@@ -70,7 +71,10 @@ _NEVER_ENDED: Final = (
     "Its thread was still running, long after its timeout, when its worker stopped."
 )
 _LIBRARY_FOLDERS: Final = tuple(
-    {f"{Path(__file__).parents[2]}/", *map(sysconfig.get_path, ("stdlib", "purelib", "platlib"))}
+    {
+        f"{Path(__file__).parents[2]}{os.sep}",
+        *map(sysconfig.get_path, ("stdlib", "purelib", "platlib")),
+    }
 )
 
 

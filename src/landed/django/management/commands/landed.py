@@ -46,7 +46,9 @@ class Command(BaseCommand):  # type: ignore[misc]
             patch.dict(os.environ, LANDED_APP=target),
             redirect_stdout(options.get("stdout") or sys.stdout),
         ):
-            code = run(arguments or ["--help"], name="manage.py landed")
+            code = run(
+                arguments or ["--help"], name="manage.py landed", owns_output=self._is_from_shell
+            )
         if code and self._is_from_shell:
             raise SystemExit(code)  # the reason is printed already
         if code:

@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import os
 import sqlite3
+import sys
 import threading
 import time
 from collections.abc import Iterator
@@ -29,6 +30,8 @@ BUSY_TIMEOUT_MS: Final = 2_000
 _FORK_WAIT_S: Final = 2.0
 """After this time, a fork proceeds during a transaction, such as a long VACUUM. That child cannot open the file."""
 _HEADER_BYTES: Final = 100
+_READ_WRITE: Final = os.O_RDWR | getattr(os, "O_BINARY", 0)
+"""Windows defaults to text mode, in which opening a file removes a final byte 0x1A."""
 _SETTINGS: Final = """
 PRAGMA synchronous = FULL; PRAGMA fullfsync = ON; PRAGMA checkpoint_fullfsync = ON;
 PRAGMA trusted_schema = OFF; PRAGMA cell_size_check = ON; PRAGMA temp_store = MEMORY;
@@ -57,7 +60,9 @@ def connect(path: Path) -> sqlite3.Connection:
 
 def flush(path: Path) -> None:
     """Make the contents of a file or directory durable."""
-    descriptor = os.open(path, os.O_RDONLY | NO_FOLLOW)
+    if sys.platform == "win32" and path.is_dir():
+        return  # Windows flushes only what is open for writing
+    descriptor = os.open(path, _READ_WRITE if sys.platform == "win32" else os.O_RDONLY | NO_FOLLOW)
     try:
         os.fsync(descriptor)
     finally:
@@ -82,7 +87,7 @@ class ConnectionPool(OwnedByProcess):
     def __init__(self, path: Path) -> None:
         self._path = path
         try:
-            self._descriptor = os.open(path, os.O_RDWR)
+            self._descriptor = os.open(path, _READ_WRITE)
         except OSError as error:
             raise ConfigurationError(
                 f"Cannot open {path}: {error.strerror}. The log must be readable and writable."
@@ -102,7 +107,9 @@ class ConnectionPool(OwnedByProcess):
 
     def read_header(self) -> bytes:
         """Return SQLite's header, without the recovery that a connection would perform."""
-        return os.pread(self._descriptor, _HEADER_BYTES, 0)
+        with self._mutex:
+            os.lseek(self._descriptor, 0, os.SEEK_SET)
+            return os.read(self._descriptor, _HEADER_BYTES)
 
     @contextmanager
     def borrow(self) -> Iterator[sqlite3.Connection]:

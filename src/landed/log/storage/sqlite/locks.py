@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import os
 import stat
+import sys
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
@@ -15,7 +16,7 @@ from pathlib import Path
 from typing import Final
 
 from landed._internal.errors import ConfigurationError, StorageError, StorageInUseError
-from landed._internal.process import OwnedByProcess, on_fork, require_posix
+from landed._internal.process import OwnedByProcess, on_fork
 from landed._internal.side_files import open_side_file
 
 _POLL_S: Final = 0.001
@@ -24,6 +25,34 @@ _NEXT_SHARE: Final = 0.025
 """The part of its wait in which a writer yields to an earlier one. That one may be suspended."""
 _DESCRIPTORS: Final[set[int]] = set()
 """The lock files that this process has open."""
+
+if sys.platform == "win32":
+    import ctypes
+    import msvcrt
+    import struct
+
+    _KERNEL: Final = ctypes.WinDLL("kernel32", use_last_error=True)  # msvcrt has no shared locks
+    _OFFSET: Final = 1024
+    """The locked byte lies after the owner's pid, because others cannot read what is locked."""
+
+    def _take_lock(descriptor: int, *, is_shared: bool) -> None:
+        handle = ctypes.c_void_p(msvcrt.get_osfhandle(descriptor))
+        flags = 1 if is_shared else 3  # LOCKFILE_FAIL_IMMEDIATELY, and LOCKFILE_EXCLUSIVE_LOCK
+        overlapped = ctypes.create_string_buffer(struct.pack("PPIIP", 0, 0, _OFFSET, 0, 0))
+        if not _KERNEL.LockFileEx(handle, flags, 0, 1, 0, overlapped):
+            raise ctypes.WinError(ctypes.get_last_error())  # a PermissionError if it is locked
+
+    def _drop_lock(descriptor: int) -> None:
+        _KERNEL.UnlockFile(ctypes.c_void_p(msvcrt.get_osfhandle(descriptor)), _OFFSET, 0, 1, 0)
+
+else:
+    import fcntl
+
+    def _take_lock(descriptor: int, *, is_shared: bool) -> None:
+        fcntl.flock(descriptor, (fcntl.LOCK_SH if is_shared else fcntl.LOCK_EX) | fcntl.LOCK_NB)
+
+    def _drop_lock(descriptor: int) -> None:
+        fcntl.flock(descriptor, fcntl.LOCK_UN)
 
 
 class FileLock(OwnedByProcess):
@@ -50,7 +79,6 @@ class FileLock(OwnedByProcess):
             StorageInUseError: Another process holds the lock.
             ConfigurationError: The lock file cannot be created or locked.
         """
-        require_posix("An event log or device queue in a SQLite file")
         self.own()
         descriptor = _lock(self._log, "lock", is_shared=self._is_shared)
         if descriptor is None:
@@ -60,7 +88,7 @@ class FileLock(OwnedByProcess):
             raise StorageInUseError(f"{self._log} is in use by {owner}: {self._advice}")
         os.ftruncate(descriptor, 0)
         if not self._is_shared:
-            os.pwrite(descriptor, f"{os.getpid()}\n".encode(), 0)
+            os.write(descriptor, f"{os.getpid()}\n".encode())
         self._descriptor = descriptor
 
     def release(self) -> None:
@@ -106,8 +134,6 @@ def _lock(
     log: Path, suffix: str, *, is_shared: bool = False, deadline_s: float = 0.0
 ) -> int | None:
     """Lock a file and return its descriptor, or ``None`` if it is locked until the monotonic deadline."""
-    import fcntl  # noqa: PLC0415  # not on Windows
-
     path = f"{log}.{suffix}"
     try:
         descriptor = _open(path, log)
@@ -121,7 +147,7 @@ def _lock(
     _DESCRIPTORS.add(descriptor)
     while True:
         try:
-            fcntl.flock(descriptor, (fcntl.LOCK_SH if is_shared else fcntl.LOCK_EX) | fcntl.LOCK_NB)
+            _take_lock(descriptor, is_shared=is_shared)
         except (BlockingIOError, PermissionError):
             if time.monotonic() >= deadline_s:
                 _close(descriptor)
@@ -148,17 +174,16 @@ def _open(path: str, log: Path) -> int:
         descriptor = open_side_file(path, os.O_RDWR | os.O_CREAT | os.O_EXCL)
     except FileExistsError:
         return open_side_file(path, os.O_RDWR)
-    with suppress(OSError):  # there is no log yet, or this user cannot give files away
-        status = log.stat()
-        os.fchmod(descriptor, stat.S_IMODE(status.st_mode) | 0o600)  # a backup may be read-only
-        os.fchown(descriptor, status.st_uid, status.st_gid)
+    if sys.platform != "win32":
+        with suppress(OSError):  # there is no log yet, or this user cannot give files away
+            status = log.stat()
+            os.fchmod(descriptor, stat.S_IMODE(status.st_mode) | 0o600)  # a backup may be read-only
+            os.fchown(descriptor, status.st_uid, status.st_gid)
     return descriptor
 
 
 def _unlock(descriptor: int) -> None:
-    import fcntl  # noqa: PLC0415  # not on Windows
-
-    fcntl.flock(descriptor, fcntl.LOCK_UN)  # a new child may still have a copy of the descriptor
+    _drop_lock(descriptor)  # a new child may still have a copy of the descriptor
     _close(descriptor)
 
 
