@@ -126,7 +126,12 @@ test-dist: setup dist ## Check the contents of dist/, and run each extra alone i
 test-versions: $(VENV)/.release ## Test Python 3.11 with the lowest dependencies, and 3.14 with the newest; options: ARGS=--help
 	$(BIN)/python -m tools.versions $(ARGS)
 
-test-release: test-deployment test-upgrade test-ordinary test-cluster test-broker-clusters test-debian-postgres ## What CI leaves out: the rehearsals, a second PostgreSQL, more tests of versions, loads and mutations
+.PHONY: test-windows
+test-windows: setup $(VENV)/.release ## The demo and the README's examples on CPython for Windows; needs wine, wine64, binutils and micromamba
+	$(BIN)/mypy --platform win32 --no-warn-unreachable --cache-dir .mypy_cache/win32
+	$(BIN)/python -m tests.system.laptop.wine $(ARGS)
+
+test-release: test-windows test-deployment test-upgrade test-ordinary test-cluster test-broker-clusters test-debian-postgres ## What CI leaves out: the rehearsals, a second PostgreSQL, more tests of versions, loads and mutations
 	$(MAKE) --no-print-directory test-versions ARGS=--release
 	$(PYTEST) -m long tests/system/cost tests/simulation/test_mutations.py
 

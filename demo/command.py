@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import logging
 import signal
+import sys
 from importlib.util import find_spec
 from pathlib import Path
 from typing import Annotated
@@ -49,7 +50,9 @@ def demo(
 def _check_extras() -> None:
     """Fail early if FastAPI is missing. Otherwise each child process would fail separately."""
     if find_spec("fastapi") is None:
-        raise ConfigurationError("FastAPI is not installed. Run `make demo`, which installs it.")
+        raise ConfigurationError(
+            "FastAPI is not installed. Run `make demo` or `uv run python -m demo`."
+        )
 
 
 async def _demo(port: int) -> None:
@@ -60,8 +63,12 @@ async def _demo(port: int) -> None:
         if not ending.done():
             ending.set_result(None)
 
-    for number in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
-        loop.add_signal_handler(number, end)
+    if sys.platform == "win32":
+        for number in (signal.SIGINT, signal.SIGBREAK):
+            signal.signal(number, lambda *_: loop.call_soon_threadsafe(end))
+    else:
+        for number in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
+            loop.add_signal_handler(number, end)
     await run_demo(
         FOLDER,
         port,

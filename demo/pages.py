@@ -35,6 +35,6 @@ async def page(head: RequestHead, _body: bytes) -> bytes | None:
     file = _FILES.get(PAGES.get(path) or path.removeprefix(_STATIC))
     if file is None:
         return problem_response(404, title="The page does not exist.")
-    kind, _ = mimetypes.guess_type(file.name)
+    kind, _ = mimetypes.MimeTypes().guess_type(file.name)  # ignores the registry of Windows
     data = b"" if head.method == "HEAD" else file.read_bytes()
     return build_response(200, data, kind=f"{kind}; charset=utf-8", headers=_HEADERS)

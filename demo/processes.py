@@ -138,9 +138,9 @@ class Child:
                 stdout=asyncio.subprocess.PIPE,
                 stderr=errors,
                 env={**os.environ, **self._environment},
-                # Only the demo receives Ctrl-C, so that it can stop its children in order.
+                # On POSIX, only the demo receives Ctrl-C, so that it can stop its children in order.
                 start_new_session=True,
-                preexec_fn=_die_with_parent,
+                preexec_fn=None if _LIBC is None else _die_with_parent,
             )
         try:
             async with asyncio.timeout(READY_TIMEOUT_S):

@@ -54,6 +54,7 @@ collect_ignore = [
     "system/brokers",
     "system/browser",
     "system/deployment",
+    "system/laptop",
     "system/upgrade",
 ]
 

@@ -1,4 +1,4 @@
-# Runs the same make targets as .ci/run. It publishes nothing.
+# Runs the same make targets as .ci/run, and a short test on Windows and macOS. It publishes nothing.
 name: CI
 
 on:
@@ -39,3 +39,22 @@ jobs:
           init-shell: none
       - run: .ci/install
       - run: make ${{ matrix.target }}
+
+  laptop:
+    name: the demo and the README on ${{ matrix.os }}
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 15
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [windows-latest, macos-latest]
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.12"
+      - run: python -m pip install --upgrade pip
+      - run: python -m pip install -c constraints.txt ".[django,encryption,fastapi,flask,postgres]" --group laptop
+      - run: python -m pytest --noconftest tests/system/laptop

@@ -64,7 +64,8 @@ class Pooler:
 
     def close(self) -> None:
         # close() alone does not interrupt accept().
-        self._listening.shutdown(socket.SHUT_RDWR)
+        with suppress(OSError):  # macOS rejects this, but there close() is enough
+            self._listening.shutdown(socket.SHUT_RDWR)
         self._listening.close()
         for thread in self._threads:
             thread.join(60)

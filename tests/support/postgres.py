@@ -146,9 +146,9 @@ def cluster(
             cwd=home,
             **user,
         )
-        port = 5432 if tls is None else _free_port()
-        environment["PGPORT"] = str(port)
         chosen = _SETTINGS | (_tls_settings(tls, home) if tls else {}) | (settings or {})
+        port = _free_port() if chosen["listen_addresses"] else 5432
+        environment["PGPORT"] = str(port)
         flags = [part for name, value in chosen.items() for part in ("-c", f"{name}={value}")]
         log = (home / "log").open("wb")
         watcher = subprocess.Popen(

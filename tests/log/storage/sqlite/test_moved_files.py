@@ -36,6 +36,7 @@ def _copy_open_file(path: Path) -> None:
     shutil.copy(path, path.with_name("copy.db"))
 
 
+@pytest.mark.skipif(sys.platform != "linux", reason="without OFD locks, the next write fails")
 @pytest.mark.real_loop
 async def test_no_write_is_lost_when_the_open_log_file_is_copied_and_read_by_another_process(
     tmp_path: Path,
