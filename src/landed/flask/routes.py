@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import logging
 import os
-from collections.abc import Callable
-from contextlib import AbstractContextManager, nullcontext, suppress
+import sys
+from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from typing import Any, Final
 from unittest.mock import patch
 from uuid import uuid4
@@ -14,7 +16,7 @@ import flask
 from markupsafe import Markup
 from werkzeug.exceptions import NotFound
 
-from landed._internal.config import environment_flag, use_flask_config
+from landed._internal.config import environment_flag, log_exception, use_flask_config
 from landed._internal.errors import ConfigurationError, StorageError
 from landed._internal.keys import ENVIRONMENT, read_secret, set_encryption_keys
 from landed.app import Landed
@@ -113,7 +115,7 @@ class _Extension:
 
         def create_context() -> AbstractContextManager[object]:
             is_inherited = flask.has_app_context() and flask.g._get_current_object() is inherited
-            return flask.current_app.app_context() if is_inherited else nullcontext()
+            return _in_new_context() if is_inherited else nullcontext()
 
         return patch.object(self.landed.runtime.thread_resources, "call_context", create_context)
 
@@ -173,6 +175,19 @@ class _Extension:
         return flask.current_app.response_class(
             response.body, response.status_code, dict(response.headers)
         )
+
+
+@contextmanager
+def _in_new_context() -> Iterator[None]:
+    context = flask.current_app.app_context()
+    context.push()
+    try:
+        yield
+    finally:
+        try:
+            context.pop(sys.exception())
+        except Exception as e:  # noqa: BLE001  # otherwise finished work would be repeated
+            log_exception(logging.getLogger("landed"), e, "A teardown_appcontext function failed.")
 
 
 def _serve(path: str = "") -> Any:
