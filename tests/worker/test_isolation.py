@@ -7,6 +7,7 @@ import decimal
 import itertools
 import json
 import sys
+from contextlib import suppress
 from pathlib import Path
 
 import flask
@@ -140,7 +141,7 @@ class Entry(Base):
     is_visible: Mapped[bool] = mapped_column(default=True)
 
 
-ACTIONS = ("read", "add", "flush", "change", "execute", "enqueue")
+ACTIONS = ("read", "add", "flush", "change", "execute", "bulk", "enqueue")
 
 
 @pytest.mark.slow
@@ -169,6 +170,8 @@ async def test_a_close_never_commits_a_helpers_write_and_is_harmless_after_a_rea
             hidden.is_visible = True
         elif action == "execute":
             db.execute(insert(Entry).values(name=name))
+        elif action == "bulk":
+            db.bulk_save_objects([Entry(name=name)])
         elif action == "enqueue":
             enter.later(db, name)
 
@@ -203,6 +206,37 @@ async def test_a_close_never_commits_a_helpers_write_and_is_harmless_after_a_rea
         }
     expected = {f"{own} read {part}" for own in owns for part in ("before", "after")}
     assert stored == expected - {"read read before"}
+
+
+@on_sqlite
+@pytest.mark.parametrize("ending", ["close", "remove", "remove after an error"])
+async def test_only_a_plain_remove_keeps_a_helpers_change_to_a_row_of_the_task(app_db, ending):
+    app = ScopedShop(app_db, "sync")
+    Base.metadata.create_all(app_db.engine)
+
+    def helper():
+        try:
+            app.scoped.get_one(Entry, "task").name = "helper"
+            if ending == "remove after an error":
+                raise ZeroDivisionError
+        finally:
+            if ending == "close":
+                app.scoped.close()
+            app.scoped.remove()
+
+    @app.stripe.on("paid")
+    def paid(db: Session, event) -> None:
+        db.add(entry := Entry(name="task"))
+        db.flush()
+        entry.is_visible = False
+        with suppress(ZeroDivisionError):
+            helper()
+
+    async with app:
+        await app.deliver("paid", {})
+        await app.work()
+    with Session(app_db.engine) as db:
+        assert list(db.scalars(select(Entry.name))) == (["helper"] if ending == "remove" else [])
 
 
 GLOBALS = {}
@@ -269,12 +303,17 @@ def test_the_calls_of_flasks_command_share_no_g_without_flask_sqlalchemy(app_db)
     def greet(api, user: str) -> None:
         users.append(flask.g.setdefault("user", user))
 
+    @web_app.teardown_appcontext
+    def fail_after_each_call(_error):
+        assert "user" not in flask.g
+
     init_app(landed, web_app)
     with sessions.begin() as db:
         for task, user in zip([atomic, on_the_loop, greet] * 2, "abcdef", strict=True):
             task.later(db, user)
     ran = web_app.test_cli_runner().invoke(args="landed worker --once")
     assert (ran.exit_code, sorted(users)) == (0, list("abcdef")), ran.output
+    assert greet.get_sync("c").succeeded
 
 
 @on_postgres

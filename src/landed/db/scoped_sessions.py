@@ -7,6 +7,7 @@ requests raises outside them, or returns the same value for all work.
 from __future__ import annotations
 
 import asyncio
+import sys
 import threading
 from collections.abc import Callable, Coroutine, Iterator
 from contextlib import contextmanager, suppress
@@ -17,13 +18,13 @@ from typing import Any, Final, TypeVar
 from sqlalchemy import Connection
 from sqlalchemy.ext.asyncio import AsyncSession, async_scoped_session
 from sqlalchemy.orm import Session, scoped_session
-from sqlalchemy.util import IdentitySet, ScopedRegistry
+from sqlalchemy.util import ScopedRegistry
 
 from landed._internal.process import running_loop
 from landed._internal.task_errors import MisuseError
 from landed.db.checks import checking
 from landed.db.commit_guard import is_guarded
-from landed.db.sessions import COMMITTED, WRITES, is_flushing
+from landed.db.sessions import COMMITTED, WRITES
 
 R = TypeVar("R")
 ScopedSession = scoped_session[Any] | async_scoped_session[Any]
@@ -34,47 +35,64 @@ _CLOSE_S: Final = 5.0
 class _TaskSession:
     """An atomic task's session, which helpers use and close as if it were their own.
 
-    Without Landed, a helper's session lasts from its first use of the scoped session to its ``close()``.
-    If nothing is written in that span, the ``close()`` has nothing to discard, and is skipped. Otherwise
-    it is real, so the task fails instead of committing a dry run or half of a helper's work.
+    A ``close()`` never ends the transaction. Without Landed, it would discard the writes of its *span*, which
+    begins at the first use of the scoped session since the previous ``close()``. If there are any, the task
+    must fail instead of committing a dry run or half of a helper's work.
     """
 
     def __init__(self, session: Session | AsyncSession) -> None:
         self._session = session
         self.sync = _to_sync(session)
-        self._close = self.sync.close
+        self.discards = 0
+        """The calls of ``close()`` that would have discarded a write."""
         self._flush = self.sync.flush
+        self._is_flushing = False
         self._is_in_span = False
         self._has_written = False
-        self._earlier_changes = IdentitySet()
-        """The objects that were changed before the span. A helper's query may flush them."""
+        self._earlier_changes: dict[int, dict[str, Any]] = {}
+        """The attributes of each object that was changed before the span. A helper's query may flush it."""
 
     def provide(self) -> Session | AsyncSession:
-        if not (self._is_in_span or is_flushing(self.sync)):
+        if not (self._is_in_span or self._is_flushing):
             self._is_in_span = True
             self._has_written = False
-            self._earlier_changes = self._list_changes()
+            self._earlier_changes = {id(row): dict(vars(row)) for row in self._list_changed()}
         return self._session
 
     def note_statement(self, statement: str, _parameters: object) -> None:
-        if not is_flushing(self.sync) and WRITES.match(statement):
+        if not self._is_flushing and WRITES.match(statement):
             self._has_written = True
 
     def flush(self, *args: Any, **kwargs: Any) -> None:
-        self._has_written = self._has_writes()
-        self._earlier_changes = IdentitySet()
-        self._flush(*args, **kwargs)
+        self._note_changes()
+        self._earlier_changes = {}
+        self._is_flushing = True
+        try:
+            self._flush(*args, **kwargs)
+        finally:
+            self._is_flushing = False
 
     def close(self) -> None:
+        self._note_changes()
         self._is_in_span = False
-        if self._has_writes():
-            self._close()
+        self.discards += self._has_written
 
-    def _has_writes(self) -> bool:
-        return self._has_written or not self._list_changes().issubset(self._earlier_changes)
+    def note_removal(self) -> None:
+        """Withdraw the ``close()`` of a ``remove()`` without an error, which teardowns call around whole tasks."""
+        if self._has_written and not self._is_in_span and sys.exception() is None:
+            self.discards = max(0, self.discards - 1)
+            self._has_written = False
 
-    def _list_changes(self) -> IdentitySet:
-        return self.sync.new | self.sync.dirty | self.sync.deleted
+    def _note_changes(self) -> None:
+        self._has_written = self._has_written or any(map(self._is_new_change, self._list_changed()))
+
+    def _is_new_change(self, row: object) -> bool:
+        if (earlier := self._earlier_changes.get(id(row))) is None:
+            return True
+        return any(earlier.get(name, value) is not value for name, value in vars(row).items())
+
+    def _list_changed(self) -> list[object]:
+        return [*self.sync.new, *self.sync.dirty, *self.sync.deleted]
 
 
 @dataclass
@@ -185,9 +203,16 @@ class CallRegistry(ScopedRegistry[Any]):
         finally:
             self.registry = original.registry = hidden
 
-    def check_children(self) -> None:
-        """Raise ``MisuseError`` if a write of an atomic function's asyncio task may be about to vanish."""
-        if self._call.get().find_abandoned():
+    def check_committable(self) -> None:
+        """Raise ``MisuseError`` if an atomic task's commit may not store what its helpers meant to store."""
+        call = self._call.get()
+        if call.task_session is not None and call.task_session.discards:
+            raise MisuseError(
+                "The scoped session was closed after a write, as at the end of `with Session():`, or removed "
+                "after an error. It is the task's session, so nothing is saved. To discard only that write, "
+                "pass atomic=False. To store it, do not close the session."
+            )
+        if call.find_abandoned():
             raise MisuseError(
                 "An asyncio task, such as one of gather or wait_for, got another session from the scopefunc, and "
                 "left a transaction open. Only what that session had committed is stored. Pass the "
@@ -271,6 +296,8 @@ class CallRegistry(ScopedRegistry[Any]):
             self._original.clear()
         else:
             call.sessions.pop(self._read_scope(), None)
+            if call.task_session is not None:
+                call.task_session.note_removal()
 
 
 def _to_sync(session: Session | AsyncSession) -> Session:
