@@ -275,13 +275,13 @@ async def test_run_rejects_a_commit_after_a_removal_of_the_scoped_session(app_db
 @pytest.mark.parametrize("scopefunc", [None, lambda: None])
 async def test_the_harness_rolls_back_a_scoped_session_that_was_used_before(app_db, scopefunc):
     app = ScopedShop(app_db, "sync", scopefunc)
+    earlier = app.scoped()
     async with app:
-        earlier = app.scoped()
-    with app.sessions.kw["bind"].connect() as conn, conn.begin() as transaction:
-        async with harness(app.landed, conn):
-            app.scoped.execute(note("test"))
-            app.scoped.commit()
-        transaction.rollback()
+        with app.sessions.kw["bind"].connect() as conn, conn.begin() as transaction:
+            async with harness(app.landed, conn):
+                app.scoped.execute(note("test"))
+                app.scoped.commit()
+            transaction.rollback()
     assert (app.notes(), app.scoped()) == ([], earlier)
 
 
