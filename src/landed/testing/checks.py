@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import inspect
 import socket
 import ssl
 import sys
@@ -53,10 +54,11 @@ def watch_network(check: Check) -> Iterator[None]:
     def before(original: Callable[..., Any], peer: Callable[..., Any], *, is_open: bool) -> Any:
         def checked(*args: Any, **kwargs: Any) -> Any:
             address = peer(*args, **kwargs)
-            if sys.platform == "win32" and (
-                sys._getframe(1).f_code is socket.socketpair.__code__ or args[1:] == (b"\0",)
-            ):
-                address = None  # an event loop wakes itself through a pair of TCP sockets there
+            if sys.platform == "win32":  # an event loop wakes itself through TCP sockets there
+                frame: Any = inspect.currentframe()
+                if frame.f_back.f_code is socket.socketpair.__code__ or args[1:] == (b"\0",):
+                    address = None
+                del frame  # it refers to itself
             if isinstance(address, tuple) and address[0]:  # not a Unix socket
                 host = address[0].decode() if isinstance(address[0], bytes) else address[0]
                 check(host, int(address[1]) if str(address[1]).isdigit() else 0, is_open)
