@@ -57,7 +57,7 @@ def test_statement_on_the_next_connection_raises(
     with Session(engine) as db:
         guard = CommitGuard(db.connection(), db, fixes="")
 
-        with pytest.raises(ConfigurationError, match="continued after a rollback"), guard:
+        with pytest.raises(ConfigurationError, match="ended its transaction"), guard:
             function()
 
         assert (guard.has_tried_commit, guard.has_ended) == (False, True)

@@ -54,3 +54,19 @@ async def test_a_coroutine_that_an_async_handler_or_its_decorator_returns_is_awa
         await app.deliver("paid", {})
         await app.work()
     assert app.notes() == ["paid"]
+
+
+async def test_the_error_for_an_async_job_under_a_synchronous_decorator_names_the_decorator(
+    app_db: AppDb,
+) -> None:
+    app = SampleApp(app_db)
+
+    @app.landed.job(atomic=False, retries=0)
+    @logged
+    async def export() -> None: ...
+
+    async with app:
+        app.enqueue(export)
+        await app.work()
+        incidents = str(await app.incidents())
+    assert ("decorator" in incidents, "yield" in incidents) == (True, False)

@@ -13,6 +13,7 @@ from typing import Any, Final, NamedTuple
 from weakref import WeakKeyDictionary, WeakSet
 
 from sqlalchemy import Connection, Engine, event
+from sqlalchemy.engine import ExceptionContext
 
 from landed.db.connection import change_listener
 
@@ -24,6 +25,7 @@ class _Check(NamedTuple):
 
 _ENGINES: Final[WeakSet[Engine]] = WeakSet()
 _CHECKS: Final[WeakKeyDictionary[Connection, list[_Check]]] = WeakKeyDictionary()
+_FAILURES: Final[WeakKeyDictionary[Connection, int]] = WeakKeyDictionary()
 
 
 def prepare_checks(engine: Engine) -> None:
@@ -72,3 +74,24 @@ def _on_commit(conn: Connection) -> None:
     for check in _CHECKS.get(conn, ()):
         if check.before_commit is not None:
             check.before_commit()
+
+
+def watch_failures(engine: Engine) -> None:
+    """Make ``count_failures`` cover the connections of an engine."""
+    if not event.contains(engine.dialect, "handle_error", _on_error):
+        event.listen(engine.dialect, "handle_error", _on_error)
+
+
+def _on_error(context: ExceptionContext) -> None:
+    if context.connection is not None:
+        record_failure(context.connection)
+
+
+def record_failure(conn: Connection) -> None:
+    """Count a failure on a connection that SQLAlchemy does not report, such as that of a Django query."""
+    _FAILURES[conn] = count_failures(conn) + 1
+
+
+def count_failures(conn: Connection) -> int:
+    """Return how many statements, commits and rollbacks have failed since ``conn`` left its pool."""
+    return _FAILURES.get(conn, 0)

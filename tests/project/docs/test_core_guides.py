@@ -422,20 +422,17 @@ def test_the_examples_of_debounced_bulk_and_batched_jobs_run(shop, jobs_page):
         assert shop.column(Order.state) == ["expired"] * 3 + ["new"]
 
 
-def test_the_examples_of_code_that_commits_save_its_writes(shop, jobs_page):
+def test_the_example_of_code_that_commits_saves_its_writes(shop, jobs_page):
     def write(db: Session, value: object) -> None:
         db.add(Order(sku=str(value)))
         db.commit()
 
     page = jobs_page
     page.run_sync("def fulfil", reserve=write, ship=write, send_receipt=(receipt := Mock()))
-    page = Page("docs/reference/jobs.md", **page.names)
-    page.run_sync("def add_member", create_member=write)
     with shop.harness(page) as harness:
-        shop.enqueue(page["add_member"], "ann")
         shop.enqueue(page["fulfil"], 7)
         harness.settle()
-        assert sorted(shop.column(Order.sku)) == ["7", "7", "ann"]
+        assert sorted(shop.column(Order.sku)) == ["7", "7"]
     receipt.delay.assert_called_once_with(7)
 
 

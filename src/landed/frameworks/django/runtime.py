@@ -32,7 +32,7 @@ from landed._internal.errors import ConfigurationError
 from landed._internal.keys import load_digest_key
 from landed._internal.packages import is_older_than
 from landed._internal.process import cached_property, running_loop
-from landed._internal.task_errors import RetryTransactionError
+from landed._internal.task_errors import MisuseError, RetryTransactionError
 from landed.db import checks, key_values, migrations
 from landed.db.commit_guard import CommitGuard
 from landed.db.connection import AppConnection, AppContext, as_retry
@@ -456,6 +456,7 @@ class _OrmHandler:
                 del wrapper.run_on_commit[first_hook:]
                 if (retry := _as_retry(wrapper, e)) is not None:
                     raise retry from e
+                _reject_close(wrapper, tx, e)
                 raise
             finally:
                 wrapper.needs_rollback = False  # the worker rolls back
@@ -518,7 +519,11 @@ def _running_handler(wrapper: Wrapper, tx: Tx) -> Iterator[None]:
     def check_statement(execute: Any, sql: Any, params: Any, many: bool, context: Any) -> Any:
         # The worker's own checks: they reject COMMIT, and any statement after a timeout.
         checks.check_statement(tx.conn, str(sql), params)
-        return execute(sql, params, many, context)
+        try:
+            return execute(sql, params, many, context)
+        except Error:
+            checks.record_failure(tx.conn)
+            raise
 
     token = _RUNNING.set((wrapper, tx))
     try:
@@ -526,6 +531,18 @@ def _running_handler(wrapper: Wrapper, tx: Tx) -> Iterator[None]:
             yield
     finally:
         _RUNNING.reset(token)
+
+
+def _reject_close(wrapper: Wrapper, tx: Tx, error: BaseException) -> None:
+    """Raise ``MisuseError`` if a function has failed only because it closed its connection."""
+    if not wrapper.closed_in_transaction or checks.count_failures(tx.conn):
+        return
+    tx.conn.invalidate()  # otherwise the rollback would fail, and look like an outage
+    if isinstance(error, Error | ConfigurationError):
+        raise MisuseError(
+            "The function closed its database connection, as close_old_connections() does, so nothing is "
+            f"saved. Delete a call that only cleans up. {_FIXES}"
+        ) from error
 
 
 def _has_transaction(wrapper: Wrapper) -> bool:

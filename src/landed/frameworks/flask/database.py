@@ -22,7 +22,7 @@ from landed._internal.errors import ConfigurationError, LandedError
 from landed._internal.process import PerProcess
 from landed.db import migrations
 from landed.db.engines import watch_engine
-from landed.frameworks.flask.contexts import find_shared, sharing
+from landed.frameworks.flask.contexts import find_shared, in_new_context, sharing
 from landed.idempotency.tables import TABLES, forget_tables
 from landed.worker.runtime import Runtime
 
@@ -139,7 +139,7 @@ class FlaskDatabase:
         with ExitStack() as stack:
             # A handler must not share `g` with others, even if its thread inherited a context.
             if self._current_app() is None or isinstance(session.bind, Connection):
-                stack.enter_context(self.app.app_context())
+                stack.enter_context(in_new_context(self.app))
             registry = self.db.session.registry
             if registry.has():
                 stack.callback(registry.set, registry())
@@ -249,8 +249,7 @@ class FlaskRuntime(Runtime):
 
     def application_context(self) -> AbstractContextManager[object]:
         """Return a new Flask application context."""
-        context: AbstractContextManager[object] = self._database.app.app_context()
-        return context
+        return in_new_context(self._database.app)
 
     def reopen(self) -> None:
         """Close the connection pool, so that Landed reconnects to the current app's database."""

@@ -1,0 +1,158 @@
+"""Nested contexts in an atomic task, and the teardown of the context of a worker's call."""
+
+from contextlib import suppress
+
+import flask
+import pytest
+from flask_sqlalchemy import SQLAlchemy
+from sqlalchemy import create_engine, select
+from sqlalchemy.orm import Session, scoped_session, sessionmaker
+
+from landed import Landed
+from landed.flask import init_app
+from tests.support.databases import on_sqlite
+from tests.support.sample_app import note, notes
+from tests.worker.test_transactions import failures
+
+pytestmark = pytest.mark.slow
+
+
+class Shop:
+    """An application with Flask-SQLAlchemy, or with a scoped session that a teardown removes."""
+
+    def __init__(self, app_db, kind):
+        self.db = app_db
+        self.app = flask.Flask("shop")
+        notes.metadata.create_all(app_db.engine)
+        if kind == "extension":
+            self.app.config["SQLALCHEMY_DATABASE_URI"] = app_db.url
+            given = SQLAlchemy(self.app)
+            self.session = given.session
+        else:
+            given = self.session = scoped_session(sessionmaker(create_engine(app_db.url)))
+            self.app.teardown_appcontext(lambda _: given.remove())
+        self.landed = Landed("tests", given)
+
+    def write(self, text):
+        self.session.execute(note(text))
+
+    def run(self, job, *arguments, teardown=lambda _: None):
+        """Run a job once for each argument, and return the saved notes."""
+        init_app(self.landed, self.app)
+        with self.app.app_context():
+            job.later_many(self.session, [(argument,) for argument in arguments])
+            self.session.commit()
+            engine = self.session.get_bind()
+        self.app.teardown_appcontext(teardown)  # after init_app, so Flask would call it first
+        self.app.test_cli_runner().invoke(args="landed worker --once")
+        engine.dispose()
+        return sorted(text for (text,) in self.db.rows(select(notes.c.text)))
+
+
+@pytest.fixture(params=["extension", "scoped"])
+def shop(request, app_db, monkeypatch):
+    monkeypatch.setattr("landed._internal.config._FLASK_CONFIG", [])
+    return Shop(app_db, request.param)
+
+
+@pytest.mark.parametrize("ending", ["remove", "commit", "rollback"])
+def test_a_nested_context_that_ends_normally_changes_nothing(shop, ending):
+    reused = shop.app.app_context()
+
+    def in_context(name):
+        with shop.app.app_context():
+            shop.write(f"{name} inner")
+
+    def in_request(name):
+        with shop.app.app_context(), shop.app.test_request_context():
+            shop.write(f"{name} inner")
+
+    def in_two_contexts(name):
+        with shop.app.app_context():
+            with shop.app.app_context():
+                shop.session.execute(select(1))
+            shop.write(f"{name} inner")
+
+    def in_reused_context(name):
+        with reused:
+            pass
+        with reused:
+            shop.write(f"{name} inner")
+
+    def in_except(name):
+        try:
+            int("not a number")
+        except ValueError:
+            in_context(name)
+
+    helpers = {
+        helper.__name__: helper
+        for helper in (in_context, in_request, in_two_contexts, in_reused_context, in_except)
+    }
+
+    @shop.landed.job(concurrency=1)
+    def job(db: Session, name: str) -> None:
+        shop.write(f"{name} before")
+        helpers[name](name)
+        shop.write(f"{name} after")
+
+    def teardown(_error):
+        getattr(shop.session, ending)()
+
+    shop.app.teardown_request(teardown)
+    expected = [f"{name} {part}" for name in helpers for part in ("before", "inner", "after")]
+    assert shop.run(job, *helpers, teardown=teardown) == sorted(expected)
+
+
+def test_a_nested_context_that_discards_its_write_fails_the_task(shop):
+    calls = []
+
+    @shop.landed.job(backoff=0)
+    def job(db: Session, how: str) -> None:
+        calls.append(how)
+        shop.write("before")
+        with shop.app.app_context():
+            pass
+        with suppress(LookupError), shop.app.app_context():
+            shop.write("half")
+            if how == "raise":
+                raise LookupError
+            getattr(shop.session, how)()
+
+    ways = ["close", "raise", "remove"]
+    assert (shop.run(job, *ways), sorted(calls)) == ([], ways)
+    parked = [(state, "atomic=False" in error) for state, error in failures(shop.db)]
+    assert parked == [("parked", True)] * len(ways)
+
+
+@on_sqlite
+@pytest.mark.parametrize("is_atomic", [False, True])
+@pytest.mark.parametrize("failing", ["commit", "driver", "metrics"])
+def test_only_a_teardowns_database_error_fails_a_call_that_has_not_committed(
+    shop, is_atomic, failing
+):
+    mails = []
+
+    def send(name: str) -> None:
+        mails.append(name)
+        flask.g.is_job = True
+
+    def send_atomically(db: Session, name: str) -> None:
+        send(name)
+
+    job = shop.landed.job(atomic=is_atomic, backoff=0, retries=1)(
+        send_atomically if is_atomic else send
+    )
+
+    def teardown(_error):
+        if not flask.g.get("is_job"):
+            return
+        if failing == "metrics":
+            raise ConnectionRefusedError
+        with shop.db.engine.connect() as conn:
+            cursor = conn.connection.cursor()
+            (cursor.execute if failing == "driver" else conn.exec_driver_sql)("DELETE FROM missing")
+
+    shop.run(job, "ann", teardown=teardown)
+    is_failed = failing != "metrics" and not is_atomic
+    assert (len(mails), len(shop.db.incidents())) == (1 + is_failed, is_failed)
