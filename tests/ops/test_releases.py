@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import importlib
 import json
 import re
 import shlex
@@ -186,3 +187,44 @@ async def test_rounds_continue_through_the_waiting_effects_of_a_missing_api(app_
         app_db.make_due()
         await old.work()
         assert [incident["count"] for incident in await old.incidents()] == [5]
+
+
+@on_sqlite
+@pytest.mark.parametrize("is_imported", [False, True])
+async def test_a_worker_and_doctor_name_a_schedule_and_a_pager_that_only_the_web_process_has(
+    app_db, is_imported, tmp_path, monkeypatch, caplog, capsys
+):
+    source = """
+def register(landed):
+    @landed.job(cron="0 3 * * *", atomic=False)
+    def renew(): ...
+    @landed.job(atomic=False)
+    def thank(): ...
+    @landed.on_incident
+    def page(incident): ...
+"""
+    (tmp_path / "web_module.py").write_text(source)
+    monkeypatch.syspath_prepend(tmp_path)
+    module = importlib.import_module("web_module")
+    del sys.modules["web_module"]
+    if is_imported:
+        monkeypatch.setitem(sys.modules, "web_module", module)
+
+    def create(*, has_module):
+        app = Release(app_db)
+        if has_module:
+            module.register(app.landed)
+        return app
+
+    web, examined = create(has_module=True), create(has_module=is_imported)
+    async with create(has_module=is_imported) as app:
+        worker = app.landed.worker()  # before the web process has declared anything
+        async with web:
+            pass
+        await worker.run_until_idle()
+    monkeypatch.setitem(sys.modules, "deployed", examined)
+    assert await asyncio.to_thread(run, ["doctor", "--app", "deployed:landed"]) == 0
+    await examined.__aexit__()
+    for output in (caplog.text, capsys.readouterr().out):
+        named = re.findall(r"(\w+) is declared in the module web_module", output)
+        assert named == ([] if is_imported else ["renew", "page"])

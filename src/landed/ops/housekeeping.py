@@ -68,6 +68,7 @@ class Housekeeper(ConditionalLoop):
         self._gauged_ms: float | None = None
         self._last_checked_id: UUID | None = None
         self._last_checked_key = blocking.OrderKey()
+        self._warnings: set[str] = set()
 
     def condition(self, parts: StatementParts) -> ColumnElement[bool]:
         """Return a SQL condition that is true if an effect is past its deadline."""
@@ -88,6 +89,7 @@ class Housekeeper(ConditionalLoop):
             await self._missing.begin_pass()
             forget = partial(forget_removed_schedules, registry=self._worker_context.registry)
             await self._worker_context.database.transact(forget)
+            await self._warn_of_unimported()
             await self._report_gauges()
             changed += await self._unblock_stranded()
             changed += await unknown_requests.sweep(self._worker_context.database)
@@ -101,6 +103,14 @@ class Housekeeper(ConditionalLoop):
     def _report_unclaimed_effects(self, db: AppConnection) -> int:
         apis = effects_of(self._worker_context.registry).apis
         return releases.report_unclaimed_effects(db, apis, self._unclaimed_positions, limit=BATCH)
+
+    async def _warn_of_unimported(self) -> None:
+        # Not only at startup, because the process that has imported the module may start later.
+        database = self._worker_context.database
+        for message in await database.read(lambda db: releases.describe_unimported(db.conn)):
+            if message not in self._warnings:
+                self._warnings.add(message)
+                self._worker_context.on_event("app.warned", {"message": message})
 
     async def _unblock_stranded(self) -> int:
         database = self._worker_context.database

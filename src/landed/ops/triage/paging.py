@@ -48,6 +48,7 @@ class IncidentHook:
 
     def __init__(self, runtime: Runtime, function: Callable[[Json], Any]) -> None:
         self.name = getattr(function, "__name__", "")
+        self.module: str = getattr(function, "__module__", None) or ""
         self._runtime = runtime
         self._function = function
         self._threads = OverdueThreads()
