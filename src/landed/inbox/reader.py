@@ -23,6 +23,7 @@ from landed.db.pools import Priority
 from landed.db.tables import tasks
 from landed.inbox.receipts import NewReceipt, store_receipts
 from landed.worker.dispatch.context import WorkerContext
+from landed.worker.dispatch.loops import report_failure
 from landed.worker.dispatch.overdue import OverdueThreads
 from landed.worker.execution.atomic_caller import discard_outcome
 from landed.worker.store import broker_status
@@ -209,7 +210,8 @@ class ReaderLoop:
                     may_read = await self._lease_database.transact(
                         heartbeat, needs_transaction=False
                     )
-                except StorageError:
+                except Exception as e:  # noqa: BLE001  # the next heartbeat follows
+                    report_failure(self._context.on_event, self.name, e)
                     # Keep reading, so that a batch is not returned to the broker.
                     may_read = read_task is not None
                 if may_read and read_task is None:
