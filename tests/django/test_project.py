@@ -14,7 +14,7 @@ from tests.support import forked
 PROJECT = Path(__file__).with_name("project")
 # `make long` runs every case with every driver.
 BASICS = "leads_to or current_transaction or foreign_key"
-SQLITE = f"{BASICS} or before_commit or flush or timeout or sqlmigrate"
+SQLITE = f"{BASICS} or before_commit or flush or timeout or sqlmigrate or closes or on_the_driver"
 PSYCOPG = "not (timeout or kill_in)"
 PSYCOPG2 = f"{BASICS} or deadlock or 503"
 

@@ -147,6 +147,37 @@ def test_a_task_that_was_claimed_behind_a_long_one_is_left_to_another_worker(sim
     simulate(scenario)
 
 
+@pytest.mark.parametrize("simulate", ["postgres"], indirect=True)
+def test_a_task_that_was_claimed_behind_a_long_atomic_one_is_left_to_another_worker(simulate):
+    async def scenario(fleet: Fleet) -> None:
+        await fleet.start(concurrency=1)
+        await fleet.begin("atomic", 1, seconds=25)
+        fleet.enqueue("atomic", 2, seconds=0)
+        await asyncio.sleep(2)
+        await fleet.start()
+        await asyncio.sleep(12)
+        assert fleet.steps == {1: ["start"], 2: ["start", "end"]}
+
+    simulate(scenario)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("simulate", ["postgres"], indirect=True)
+@pytest.mark.parametrize("seconds", [6, 8, 11, 14, 17])
+def test_a_quick_job_gets_the_next_free_slot_although_its_line_was_released(simulate, seconds):
+    async def scenario(fleet: Fleet) -> None:
+        await fleet.start(concurrency=1)
+        for report in range(30):
+            fleet.enqueue("atomic", report, seconds=seconds)
+        for key in range(100, 106):
+            await asyncio.sleep(key % 5 + 0.5)
+            reports_started = len(fleet.steps)
+            await fleet.begin("limited", key, seconds=0)
+            assert list(fleet.steps).index(key) == reports_started
+
+    simulate(scenario)
+
+
 @pytest.mark.parametrize("simulate", ["sqlite"], indirect=True)  # a freeze keeps an advisory lock
 @pytest.mark.parametrize("fails", [False, True])
 def test_after_a_takeover_a_late_return_counts_and_a_late_failure_starts_nothing(simulate, fails):

@@ -219,7 +219,9 @@ def test_a_database_error_while_enqueueing_marks_the_atomic_block_for_rollback()
         assert transaction.get_rollback()
 
 
-@pytest.mark.parametrize("how", ["raises_once", "closes_once", "hook_raises", "hook_closes"])
+@pytest.mark.parametrize(
+    "how", ["raises_once", "closes_and_raises_once", "hook_raises", "hook_closes"]
+)
 def test_a_handlers_writes_commit_once_despite_errors_and_closed_connections(how, refunds):
     order = new_order()
     deliver("trial", how=how, order=order)
@@ -235,6 +237,8 @@ def test_a_handlers_writes_commit_once_despite_errors_and_closed_connections(how
         ("marked_for_rollback", "marked for rollback"),
         ("swallows_an_error", "marked for rollback"),
         ("raw_commit", "commit"),
+        ("closes", "atomic=false"),
+        ("closes_and_continues", "atomic=false"),
     ],
 )
 def test_a_handler_that_cannot_commit_leaves_nothing_and_opens_an_incident(how, error, refunds):
@@ -243,6 +247,21 @@ def test_a_handler_that_cannot_commit_leaves_nothing_and_opens_an_incident(how, 
     assert (Entry.objects.count(), Order.objects.using("other").count(), refunds) == (0, 0, {})
     (incident,) = incidents()
     assert error in json.dumps(incident).lower()
+
+
+def test_a_handler_that_fails_after_a_commit_on_the_driver_has_an_incident():
+    deliver("trial", how="commits_on_the_driver", order=new_order())
+    work()
+    assert count("commits_on_the_driver") == 1
+    assert "a retry repeats them" in json.dumps(incidents())
+
+
+@pytest.mark.skipif(connection.vendor == "sqlite", reason="SQLite has no connections to lose")
+@pytest.mark.parametrize(("is_own", "state"), [(True, "done"), (False, "parked")])
+def test_a_lost_connection_costs_an_attempt_unless_it_is_the_jobs_own(is_own, state):
+    effects.cut_off.later(is_own)
+    work(lambda: effects.cut_off.get_sync(is_own).state in ("done", "parked"))
+    assert effects.cut_off.get_sync(is_own).state == state
 
 
 def test_a_job_that_is_not_atomic_keeps_the_commits_of_a_failed_attempt():

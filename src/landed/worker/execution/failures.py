@@ -70,6 +70,10 @@ _HELD_BACK: Final = "Earlier calls are still running after their timeout"
 _NEVER_ENDED: Final = (
     "Its thread was still running, long after its timeout, when its worker stopped."
 )
+_PARTLY_SAVED: Final = (
+    "EarlyCommitError: The function committed on the driver's connection or in SQL, so its earlier writes "
+    "are saved, and a retry repeats them. Remove that commit, or pass atomic=False. It then failed with "
+)
 _LIBRARY_FOLDERS: Final = tuple(
     {
         f"{Path(__file__).parents[2]}{os.sep}",
@@ -342,6 +346,29 @@ class FailureRecorder:
                 return await self._park(task, "order_conflict", failure)
             case _:
                 return await self._retry(task, failure)
+
+    async def record_partly_saved(
+        self, batch: Sequence[LoadedTask], error: BaseException, started_ms: float
+    ) -> str:
+        """Park the tasks of a failed attempt whose function has committed them as finished.
+
+        They are not retried, because that would repeat the committed part.
+        """
+        failure = describe_failure(error, batch[0].handler.function_name)
+        failure = failure._replace(
+            error=_PARTLY_SAVED + failure.error,
+            cause=incidents.cause_digest(_PARTLY_SAVED, failure.cause),
+        )
+        failure = self._add_attempt(failure, started_ms, format_traceback(error))
+        self._report(batch[0], failure.error, error)
+
+        def write(db: AppConnection) -> None:
+            for task in batch:
+                tasks.reopen(db, task.row)
+                self._write_parked(task, _POISON, failure, db)
+
+        await self._store(batch[0], write)
+        return _POISON
 
     def report_batch(self, batch: Sequence[LoadedTask], error: BaseException) -> None:
         """Log the failure of a batch. Nothing is stored, because it is not known which task caused it."""

@@ -26,6 +26,7 @@ from sqlalchemy import (
     exists,
     false,
     func,
+    literal,
     literal_column,
     null,
     select,
@@ -39,7 +40,7 @@ from landed._internal.durations import Delay
 from landed._internal.instrumentation import current_traceparent
 from landed._internal.keys import StoredPayload
 from landed.db import markers
-from landed.db.connection import AppConnection, is_among, is_postgres
+from landed.db.connection import AppConnection, insert_into, is_among, is_postgres
 from landed.db.deadlines import limit_idle_time
 from landed.db.statements import (
     BYTES,
@@ -550,6 +551,40 @@ def cancel(db: AppConnection, task_ids: Collection[UUID], *, why: str) -> int:
 def delete_finished(conn: Connection, task_ids: Collection[UUID]) -> int:
     """Delete those of the unfinished rows whose keys are recorded as finished. Return their number."""
     return _DELETE_FINISHED.execute(conn, ids=list(task_ids)).rowcount if task_ids else 0
+
+
+def find_done(conn: Connection, task_ids: Collection[UUID], *, until_us: int) -> list[UUID]:
+    """Return those of the tasks that were marked as done by ``until_us``."""
+    # The concatenation and the addition keep the planner on the primary key.
+    is_done = (
+        finished_tasks.c.state.concat("") == "done",
+        finished_tasks.c.finished_at + 0 <= until_us,
+    )
+    return _find_ids(conn, select(finished_tasks.c.task_id).where(*is_done), task_ids)
+
+
+def reopen(db: AppConnection, row: TaskRow) -> None:
+    """Move a task of the queue ``handle`` from the finished ones back to the queue. The caller parks it.
+
+    It has no place in an order, because the tasks behind it have been free to start.
+    """
+    is_task = finished_tasks.c.task_id == row.task_id
+    values: dict[str, Any] = {name: finished_tasks.c[name] for name in COMMON_TASK_COLUMNS}
+    del values["order_key"], values["order_seq"]
+    values |= {
+        name: literal(value, tasks.c[name].type)
+        for name, value in {
+            "state": "queued",
+            "queue": HANDLE_QUEUE,
+            "triggered_at": row.triggered_at,
+            "traceparent": row.traceparent,
+        }.items()
+    }
+    copy = insert_into(db.conn, tasks).from_select(
+        list(values), select(*values.values()).where(is_task)
+    )
+    db.conn.execute(copy.on_conflict_do_nothing())  # SQLite has not deleted the row yet
+    db.conn.execute(delete(finished_tasks).where(is_task))
 
 
 def _prepare_marking(

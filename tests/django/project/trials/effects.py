@@ -7,7 +7,7 @@ from contextlib import suppress
 from datetime import datetime
 from pathlib import Path
 
-from django.db import IntegrityError, connection, transaction
+from django.db import IntegrityError, close_old_connections, connection, transaction
 
 from landed import Batch, Landed
 from landed.frameworks.django import connection as adapter
@@ -48,6 +48,14 @@ def deadlocked(order: int):
     if is_first_time("deadlocked"):
         with connection.cursor() as cursor:
             cursor.execute("DO $$ BEGIN RAISE deadlock_detected; END $$")
+
+
+@landed.job(key="{is_own}", retries=0, atomic=True)
+def cut_off(is_own: bool):
+    if not is_first_time(f"cut_off {is_own}"):
+        return
+    with (connection if is_own else connection.copy()).cursor() as cursor:
+        cursor.execute("SELECT pg_terminate_backend(pg_backend_pid())")
 
 
 @landed.job(key="{order}", atomic=True)
@@ -122,8 +130,17 @@ def trial(event):
     match how:
         case "raises_once" if is_first_time(how):
             raise ZeroDivisionError
-        case "closes_once" if is_first_time(how):
+        case "closes_and_raises_once" if is_first_time(how):
             connection.close()
+            raise ZeroDivisionError
+        case "closes" if is_first_time(how):
+            connection.close()
+        case "closes_and_continues" if is_first_time(how):
+            close_old_connections()
+            Order.objects.count()
+        case "commits_on_the_driver" if is_first_time(how):
+            connection.connection.commit()
+            raise ZeroDivisionError
         case "hook_raises":
             transaction.on_commit(lambda: 1 / 0)
         case "hook_closes":

@@ -1,0 +1,103 @@
+"""Which failures of a database cost a task an attempt, and that the worker's loops outlive them all."""
+
+from __future__ import annotations
+
+import asyncio
+import socket
+from typing import Any
+
+import pytest
+from sqlalchemy import NullPool, create_engine, text
+from sqlalchemy import event as events
+from sqlalchemy.ext.asyncio import AsyncSession
+from sqlalchemy.orm import Session
+
+from tests.worker.test_non_atomic import Shop
+from tests.worker.test_transactions import EACH_WAY, ON_POSTGRES
+from tests.worker.virtual_time import Fleet
+
+pytestmark = pytest.mark.slow
+EITHER_TRANSACTION = pytest.mark.parametrize("is_atomic", [True, False])
+END_ALL_CONNECTIONS = """SELECT pg_terminate_backend(pid, 10000) FROM pg_stat_activity
+    WHERE datname = current_database() AND pid <> pg_backend_pid()"""
+
+
+def register(app: Shop, work: Any, *, is_atomic: bool) -> Any:
+    """Return a job without retries that calls ``work``."""
+
+    def atomic(db: Session, argument: int) -> None:
+        work(argument)
+
+    async def atomic_async(db: AsyncSession, argument: int) -> None:
+        await asyncio.to_thread(work, argument)
+
+    function = (atomic_async if app.is_async else atomic) if is_atomic else app.flavored(work)
+    return app.landed.job(name="job", key="{argument}", retries=0, atomic=is_atomic)(function)
+
+
+@EACH_WAY
+@EITHER_TRANSACTION
+async def test_an_outage_of_another_database_uses_up_the_attempt(app_db, way, is_atomic):
+    app, mails = Shop(app_db, way), []
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        warehouse = create_engine(f"postgresql+psycopg://127.0.0.1:{closed.getsockname()[1]}/x")
+
+        def send_statement(argument: int) -> None:
+            mails.append(argument)
+            warehouse.connect()
+
+        job = register(app, send_statement, is_atomic=is_atomic)
+        async with app:
+            await asyncio.to_thread(app.commit, "ordered", lambda db: job.later(db, 7))
+            await app.retry(3)
+            assert (mails, len(await app.incidents())) == ([7], 1)
+
+
+@ON_POSTGRES
+@EITHER_TRANSACTION
+async def test_a_switchover_of_landeds_database_uses_up_no_attempt(app_db, way, is_atomic):
+    app, calls = Shop(app_db, way), []
+    engine = create_engine(app_db.url, poolclass=NullPool)
+
+    def export(argument: int) -> None:
+        calls.append(argument)
+        with engine.connect() as conn:
+            if len(calls) == 1:
+                with engine.connect() as admin:
+                    admin.execute(text(END_ALL_CONNECTIONS))
+            conn.execute(text("SELECT 1"))
+
+    job = register(app, export, is_atomic=is_atomic)
+    async with app:
+        await asyncio.to_thread(app.commit, "ordered", lambda db: job.later(db, 7))
+        await app.work()
+        await app.retry(2)
+        assert (calls, (await job.get(7)).state, await app.incidents()) == ([7, 7], "done", [])
+
+
+@pytest.mark.parametrize("error", [TimeoutError, ZeroDivisionError])
+def test_leases_are_renewed_again_after_any_exception(simulate, error, caplog):
+    """An effect and a message have only their lease. asyncpg's command_timeout raises TimeoutError."""
+
+    async def scenario(fleet: Fleet) -> None:
+        first = await fleet.start()
+        await fleet.begin("def", 1, seconds=600)
+        is_failing = True
+        renewals = []
+
+        @events.listens_for(first.landed.runtime.engine, "before_cursor_execute")
+        def fail(_conn: Any, _cursor: Any, statement: str, *_: Any) -> None:
+            if is_failing:
+                raise error
+            if "SET lease_until" in statement:
+                renewals.append("run_lock =" in statement)
+
+        await asyncio.sleep(4)
+        is_failing = False
+        await asyncio.sleep(4)
+        has_renewing_thread = fleet.url.startswith("sqlite")
+        assert set(renewals) == {False, has_renewing_thread}
+
+    simulate(scenario)
+    assert error.__name__ in caplog.text
