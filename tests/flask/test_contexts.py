@@ -150,8 +150,10 @@ def test_only_a_teardowns_database_error_fails_a_call_that_has_not_committed(
         if failing == "metrics":
             raise ConnectionRefusedError
         with shop.db.engine.connect() as conn:
-            cursor = conn.connection.cursor()
-            (cursor.execute if failing == "driver" else conn.exec_driver_sql)("DELETE FROM missing")
+            execute = (
+                conn.connection.cursor().execute if failing == "driver" else conn.exec_driver_sql
+            )
+            execute("INSERT INTO notes (id) VALUES (1), (1)")
 
     shop.run(job, "ann", teardown=teardown)
     is_failed = failing != "metrics" and not is_atomic

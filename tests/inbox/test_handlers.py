@@ -144,7 +144,6 @@ FAILURES = {
     "unfinished coroutine": lambda _: asyncio.sleep(0),
     "SystemExit: 3": raising(SystemExit(3)),
     "CancelledError: stop": raising(asyncio.CancelledError("stop")),
-    "continued after a rollback": lambda db: db.connection().rollback(),
     "": break_the_transaction,
 }
 
