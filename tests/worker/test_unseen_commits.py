@@ -104,6 +104,19 @@ async def test_each_kind_of_failure_after_the_commit_has_an_incident(app_db, way
         assert (len(await app.incidents()), app.notes()) == (failure != "none", ["first"])
 
 
+@ON_POSTGRES
+async def test_a_rollback_on_the_drivers_connection_saves_nothing(app_db, way):
+    """It takes the record of the task's completion with it, so later writes would commit with each run."""
+    app = Shop(app_db, way)
+    job = register(
+        app, lambda db: (db.connection().connection.rollback(), db.execute(note("later")))
+    )
+    async with app:
+        await enqueue(app, job, 7)
+        await app.work()
+        assert (app.notes(), (await job.get(7)).state) == ([], "parked")
+
+
 @on_postgres
 async def test_every_task_of_a_batch_that_fails_after_the_commit_has_an_incident(app_db):
     app = Shop(app_db)
