@@ -4,8 +4,11 @@ from __future__ import annotations
 
 import sys
 
+import pytest
 from sqlalchemy import Column, Integer, MetaData, Table
 
+from landed.db import scripts
+from landed.db.upgrades import execute_all
 from landed.idempotency.tables import create_tables
 from tests.support import forked
 
@@ -22,16 +25,23 @@ with create_engine(context.config.get_main_option("sqlalchemy.url")).connect() a
 """
 
 
-def test_alembic_does_not_drop_landeds_tables(app_db, tmp_path):
+@pytest.mark.parametrize(
+    ("app_db", "options"),
+    [("sqlite", ""), ("postgres", ""), ("postgres", "&options=-csearch_path=public,landed")],
+    indirect=["app_db"],
+)
+def test_alembic_does_not_drop_landeds_tables(app_db, options, tmp_path):
     orders = MetaData()
     Table("orders", orders, Column("id", Integer, primary_key=True))
     with app_db.engine.begin() as conn:
         create_tables(conn)
         orders.create_all(conn)
+        if app_db.is_postgres:
+            execute_all(conn, scripts.read_changes("postgresql", "log", 1))
     _alembic(tmp_path, "init", "migrations")
     (tmp_path / "migrations/env.py").write_text(_ENV)
     ini = tmp_path / "alembic.ini"
-    url = app_db.url.replace("%", "%%")
+    url = (app_db.url + options).replace("%", "%%")
     ini.write_text(f"[alembic]\nscript_location = {tmp_path}/migrations\nsqlalchemy.url = {url}\n")
 
     _alembic(tmp_path, "revision", "--autogenerate", "-m", "nothing")
