@@ -114,6 +114,37 @@ def test_an_os_error_during_commit_is_reported_as_an_unknown_outcome(path: Path)
         assert stored == log.stored_highest_seq(key(1))
 
 
+CONTINUE_AFTER_AN_ERROR = """
+import os, resource, sys
+from landed import Key, KeyProblem
+from landed.aggregates import commands
+from landed.log import RetryPolicy
+from tests.aggregates.shop import Shop, issue
+
+commands._POLICY = RetryPolicy(attempts_max=2)
+shop = Shop(f"sqlite:///{sys.argv[1]}")
+
+def add(key):
+    try:
+        return shop.store.execute_sync(shop.cards["a"], issue, 1, key=Key.shared(key)).state.cents
+    except KeyProblem as problem:
+        return problem.status
+
+before = add("1")
+resource.setrlimit(resource.RLIMIT_FSIZE, (os.path.getsize(f"{sys.argv[1]}-wal"), -1))
+during = add("2")
+resource.setrlimit(resource.RLIMIT_FSIZE, (-1, -1))
+print(before, during, add("2"), add("3"))
+"""
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(sys.platform != "linux", reason="limits the size of a file")
+def test_commands_succeed_again_after_an_os_error_during_a_commit(path: Path) -> None:
+    child = forked.run([sys.executable, "-c", CONTINUE_AFTER_AN_ERROR, str(path)], timeout=120)
+    assert child.stdout == "1 503 2 3\n", child.stderr
+
+
 @pytest.mark.real_loop
 async def test_a_corrupt_aggregate_is_unreadable_while_other_aggregates_stay_available(
     path: Path,
