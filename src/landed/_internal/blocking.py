@@ -18,7 +18,7 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from typing import Any, Final, TypeVar
 
 from landed._internal.errors import ConfigurationError
-from landed._internal.process import running_loop, wait_for_result
+from landed._internal.process import is_loading_in_uwsgi, running_loop, wait_for_result
 
 R = TypeVar("R")
 
@@ -76,6 +76,8 @@ async def to_thread(function: Callable[[], R]) -> R:
 
     A blocked caller gets another thread too, so that the function never uses a request's connection.
     """
+    if is_loading_in_uwsgi():
+        return function()
     if not is_blocking():
         return await asyncio.to_thread(function)
     with ThreadPoolExecutor(1, thread_name_prefix="landed") as thread:

@@ -158,6 +158,56 @@ def test_a_child_that_is_forked_without_hooks_opens_its_own_connections(
     assert ended.returncode == 0, ended.stderr
 
 
+_LOAD_LIKE_UWSGI = """
+import sys, threading
+from types import SimpleNamespace
+from sqlalchemy import create_engine
+from sqlalchemy.orm import Session, sessionmaker
+
+from landed import Key
+from landed.aggregates import AggregateEvent
+from tests.aggregates.shop import Added, Shop, add
+
+started = set()
+threading.setprofile(lambda *_: started.add(threading.current_thread().name))
+sys.modules["uwsgi"] = uwsgi = SimpleNamespace(worker_id=lambda: 0, mule_id=lambda: 0)
+sessions = sessionmaker(create_engine(sys.argv[1]))
+shop = Shop("", database=sessions)
+
+@shop.landed.job
+def pack(db: Session): ...
+
+@shop.store.on(shop.carts, Added)
+def added(event: AggregateEvent[Added], db: Session): ...
+
+def fill(key):
+    large = "x" * 100_000  # otherwise it would not be decoded on a thread
+    return shop.store.execute_sync(shop.carts["a"], add, large, key=Key.shared(key)).version
+
+with sessions.begin() as db:
+    pack.later(db)
+assert [fill("1"), fill("2"), fill("1")] == [1, 2, 1]
+assert len(shop.store.history_sync(shop.carts["a"])) == 2
+assert not started, started
+uwsgi.worker_id = lambda: 1  # without --master, it does not fork
+assert fill("3") == 3
+assert started
+shop.landed.close_sync()
+"""
+
+
+@pytest.mark.parametrize("database", ["sqlite", "postgres"])
+def test_no_thread_starts_while_uwsgi_loads_the_application(request, tmp_path, database):
+    """Its children can hang even if that thread has ended before the fork."""
+    url = f"sqlite:///{tmp_path}/shop.sqlite"
+    if database == "postgres":
+        place = request.getfixturevalue("postgres_place")
+        url = place.cluster.url(place.new_database())
+    command = [sys.executable, "-c", _LOAD_LIKE_UWSGI, url]
+    ended = subprocess.run(command, capture_output=True, text=True, timeout=120, check=False)
+    assert ended.returncode == 0, ended.stderr
+
+
 def test_blocking_calls_leave_the_handler_of_sigint_alone(tmp_path, monkeypatch):
     sessions = sessionmaker(create_engine(f"sqlite:///{tmp_path}/shop.sqlite", poolclass=NullPool))
     landed = Landed("shop", sessions)

@@ -9,6 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Final, TypeVar
 from weakref import WeakValueDictionary
 
+from landed._internal.process import is_loading_in_uwsgi
 from landed.log.model import Event
 
 T = TypeVar("T")
@@ -29,6 +30,8 @@ async def run_decoding(events: Iterable[Event], function: Callable[[], T]) -> T:
 
 async def run_on_thread(function: Callable[[], T]) -> T:
     """Call a function that does no I/O on a thread of its own."""
+    if is_loading_in_uwsgi():
+        return function()
     loop = asyncio.get_running_loop()
     # Not the loop's default executor, whose threads may all be waiting for this result.
     thread = ThreadPoolExecutor(1, thread_name_prefix="landed-decode")
