@@ -13,7 +13,7 @@ import logging
 import threading
 import time
 from collections.abc import AsyncIterable, Awaitable, Callable, Iterable, Iterator
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from dataclasses import replace
 from itertools import filterfalse
 from typing import Any, Final, NamedTuple
@@ -148,7 +148,7 @@ class RequestAttempt:
             KeyProblem: The function must not start. The middleware may send ``replay`` instead.
         """
         store = self._prepare_claim(route, request)
-        with reporting_outages(), waiting_once():
+        with self._reading_key(), waiting_once():
             while pause_s := store.commit_sync(self._try_claim, needs_transaction=False):
                 time.sleep(pause_s)
         self._mark_started()
@@ -156,7 +156,7 @@ class RequestAttempt:
     async def claim(self, route: Route, request: KeyedRequest) -> None:
         """Commit the request's key like ``claim_sync``, without blocking the event loop."""
         store = self._prepare_claim(route, request)
-        with reporting_outages(), waiting_once():
+        with self._reading_key(), waiting_once():
             while pause_s := await store.commit(self._try_claim, needs_transaction=False):  # noqa: ASYNC110  # another process may have the key
                 await asyncio.sleep(pause_s)
         self._mark_started()
@@ -176,6 +176,17 @@ class RequestAttempt:
             self._stage = _Stage.CLAIMED
             self._claimed = _ClaimedRoute(route, claim)
         return route.store
+
+    @contextmanager
+    def _reading_key(self) -> Iterator[None]:
+        """Convert an outage to a 503, and forget a response that was read in a commit that then failed."""
+        try:
+            with reporting_outages():
+                yield
+        except BaseException:
+            if self._claimed is not None:
+                self._claimed.claim.stored_outcome = None  # a standby may lack it
+            raise
 
     def _try_claim(self, conn: Connection) -> float:
         """Try to insert the key's row. Return the seconds to sleep before the next try, or 0 to stop."""
@@ -299,7 +310,7 @@ class RequestAttempt:
         A duplicate request waits here for the first one's response, because by now it holds none of the
         application's locks, connections or session data. If no response arrives, it keeps its 409.
         """
-        with suppress(KeyProblem), reporting_outages():
+        with suppress(KeyProblem), self._reading_key():
             while (store := self._store_to_poll()) is not None:
                 pause_s = store.commit_sync(
                     self._poll_claim, needs_transaction=False, priority=Priority.BACKGROUND
@@ -313,7 +324,7 @@ class RequestAttempt:
 
     async def finish(self) -> None:
         """Store how the request ended like ``finish_sync``, without blocking the event loop."""
-        with suppress(KeyProblem), reporting_outages():
+        with suppress(KeyProblem), self._reading_key():
             while (store := self._store_to_poll()) is not None:
                 pause_s = await store.commit(
                     self._poll_claim, needs_transaction=False, priority=Priority.BACKGROUND

@@ -43,9 +43,10 @@ from sqlalchemy import (
 from landed._internal.errors import Rejected
 from landed._internal.fingerprint import digest_parts, keyed_digest
 from landed._internal.keys import if_readable
-from landed.db.connection import DATABASE_CLOCK, DURABLE, insert_into, is_among, is_postgres
+from landed.db.connection import DATABASE_CLOCK, insert_into, is_among, is_postgres
 from landed.db.deadlines import limit_idle_time
 from landed.db.markers import FINGERPRINT_BYTES
+from landed.db.standby import HAS_STANDBY, settings_for_commit
 from landed.db.statements import as_bound, read_in_pages
 from landed.idempotency.problems import STATUS_OF, ProblemCode, key_problem
 from landed.idempotency.route_errors import RouteError
@@ -172,15 +173,15 @@ _RESOLVED: Final[dict[str, Any]] = {
 
 
 @cache
-def _build_statement(template: str, idle_limit: str | None) -> TextualSelect:
-    if idle_limit is None:  # SQLite
+def _build_statement(template: str, settings: str | None) -> TextualSelect:
+    if settings is None:  # SQLite
         sql = template.format(keys=f"main.{keys.name}", now=":now", is_unlocked=1, settings=1)
     else:
         sql = template.format(
             keys=keys.fullname,
             now=DATABASE_CLOCK,
             is_unlocked="pg_catalog.pg_try_advisory_xact_lock(:lock)",
-            settings=f"pg_catalog.concat({DURABLE}, {idle_limit})",
+            settings=f"pg_catalog.concat({settings})",
         )
     parameters = (bindparam(name, type_=kind) for name, kind in _TYPES.items() if f":{name}" in sql)
     # SQLAlchemy caches the description of a result only if its columns are declared.
@@ -375,7 +376,8 @@ class KeyClaim:
 
         A commit whose wait was interrupted is visible, although a failover would lose it.
         """
-        row = select(literal_column(DURABLE, Text)).where(keys.c.key_digest == self.digest)
+        settings = literal_column(f"pg_catalog.concat({settings_for_commit(conn)})", Text)
+        row = select(settings).where(keys.c.key_digest == self.digest)
         conn.execute(row.with_for_update(read=True, key_share=True))
 
     def _find(self, conn: Connection) -> Row[Any] | None:
@@ -407,9 +409,10 @@ class KeyClaim:
         return values
 
     def _execute(self, conn: Connection, template: str, **changes: Any) -> bool:
-        statement = _build_statement(
-            template, limit_idle_time(conn) if is_postgres(conn.dialect) else None
-        )
+        settings = None
+        if is_postgres(conn.dialect):
+            settings = f"{settings_for_commit(conn)}, {limit_idle_time(conn)}"
+        statement = _build_statement(template, settings)
         values = {**self._values, **changes, "now": _host_us()}
         return conn.execute(statement, values).first() is not None
 
@@ -417,7 +420,6 @@ class KeyClaim:
 @cache
 def _build_find(*, is_on_postgres: bool) -> Any:
     now = DATABASE_CLOCK if is_on_postgres else bindparam("now", type_=BigInteger)
-    standbys = func.pg_catalog.current_setting("synchronous_standby_names")
     return select(
         keys.c.state,
         keys.c.fingerprint,
@@ -426,7 +428,7 @@ def _build_find(*, is_on_postgres: bool) -> Any:
         keys.c.is_repeatable,
         keys.c.error_type,
         (keys.c.unknown_at <= now).label("is_unknown"),
-        (standbys != "" if is_on_postgres else false()).label("has_standby"),
+        (literal_column(HAS_STANDBY) if is_on_postgres else false()).label("has_standby"),
     ).where(keys.c.key_digest == bindparam("digest"))
 
 

@@ -97,6 +97,7 @@ class Journal:
 
     async def look_up(self, executor: CommandExecutor) -> UploadResult | None:
         """Return what was committed after the upload's cursor, or ``None`` if the cursor is current."""
+        epoch = executor.log._known_epoch()
         cursor = self._upload.cursor
         parsed = _CURSOR.fullmatch(cursor)
         self._version = int(parsed[1]) if parsed else 0
@@ -108,6 +109,7 @@ class Journal:
             entries = await self._read(executor, 1)
         if not entries:
             return None
+        await executor.log._confirm(epoch, TIMEOUT_S)
         ids = b"".join(entry.events[0].value for entry in entries)
         committed = [
             UUID(bytes=ids[offset : offset + _ID_BYTES]) for offset in range(0, len(ids), _ID_BYTES)

@@ -42,6 +42,7 @@ from sqlalchemy.dialects.postgresql import JSONB
 
 from landed.db.connection import AppConnection, is_postgres
 from landed.db.deadlines import CLAIM_ALIAS
+from landed.db.standby import HAS_STANDBY
 from landed.db.statements import (
     ID,
     NUMBER,
@@ -110,6 +111,8 @@ class Claim(Struct, frozen=True, gc=False, eq=False):
     """
     slot: UUID | None = None
     """An id that the tasks of one batch share, because together they take one slot."""
+    has_standby: bool = False
+    """The server has a synchronous standby. The claim did not wait for it, so it may lack the task."""
 
     def __eq__(self, other: object) -> bool:
         """Compare the leases, so that a claim with a newer row still holds its slot."""
@@ -227,11 +230,13 @@ def claim_all(db: AppConnection, requests: ClaimRequests, *, owner: str) -> Clai
         next_due_s = next((row.ready_at / 1_000_000 for row in rows if row.queue is None), None)
         has_more = any(row.claims for row in rows if row.queue is None)
         paused = frozenset(row.queue for row in rows if row.ready_at is None)
+        has_standby = bool(rows and rows[0].has_standby)
         rows = [row for row in rows if row.task_id is not None]
     else:
         rows, next_due_s, has_more = _claim_on_sqlite(db, requests, owner, token)
         paused = frozenset(read_pauses(db.conn))
-    claims = [_claim_of(row, token) for row in sorted(rows, key=itemgetter(0))]
+        has_standby = False
+    claims = [_claim_of(row, token, has_standby) for row in sorted(rows, key=itemgetter(0))]
     return ClaimResult(claims, next_due_s, paused, has_more)
 
 
@@ -248,7 +253,7 @@ _EVENT: Final = slice(len(_CLAIMED_COLUMNS), len(_CLAIMED_COLUMNS) + len(receipt
 _EFFECT: Final = slice(_EVENT.stop, _EVENT.stop + len(effects.c))
 
 
-def _claim_of(values: Sequence[Any], token: UUID) -> Claim:
+def _claim_of(values: Sequence[Any], token: UUID, has_standby: bool) -> Claim:
     _, queue, claims, expired_leases, *fields = values[: len(_CLAIMED_COLUMNS)]
     row = TaskRow(*fields)
     body = check_row(tasks.c.body, row.task_id, row.body)
@@ -256,7 +261,8 @@ def _claim_of(values: Sequence[Any], token: UUID) -> Claim:
         row = replace(row, body=body)
     subject_values = values[_EVENT if row.kind == "handler" else _EFFECT]
     subject = subject_values if subject_values and subject_values[0] is not None else None
-    return Claim(row.task_id, queue, row.function, claims, token, expired_leases, row, subject)
+    lease = claims, token, expired_leases
+    return Claim(row.task_id, queue, row.function, *lease, row, subject, has_standby=has_standby)
 
 
 def _build_claim(parts: StatementParts) -> Select[Any]:
@@ -274,7 +280,7 @@ def _build_claim(parts: StatementParts) -> Select[Any]:
         name=CLAIM_ALIAS,
     )
     skip_flush = literal_column("pg_catalog.set_config('synchronous_commit', 'off', true)", TEXT)
-    return select(claim_rows, skip_flush)
+    return select(claim_rows, skip_flush, literal_column(HAS_STANDBY).label("has_standby"))
 
 
 _CLAIM: Final = Prepared(_build_claim, requests=TEXT, owner=TEXT, token=ID)
@@ -522,6 +528,13 @@ def release(conn: Connection, claims: Sequence[Claim]) -> None:
     """
     if claims:
         _RELEASE.execute(conn, **_lease_parameters(claims))
+
+
+def await_standby(db: AppConnection, claims: Sequence[Claim]) -> list[Claim]:
+    """Lock the tasks, so that the commit waits until the standby has them. Return those that still exist."""
+    query = select(tasks.c.task_id).where(tasks.c.task_id.in_([claim.task_id for claim in claims]))
+    ids = set(db.conn.scalars(query.with_for_update(read=True, key_share=True)))
+    return [claim for claim in claims if claim.task_id in ids]
 
 
 def yield_to_newest(db: AppConnection, claims: Sequence[Claim]) -> bool:

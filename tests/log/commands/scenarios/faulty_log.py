@@ -9,6 +9,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from types import TracebackType
 from typing import Self
+from uuid import UUID
 
 from landed._internal.errors import LandedError, OutcomeUnknownError
 from landed.log.client.base import Log, LogInfo, batches_of
@@ -189,6 +190,9 @@ class FaultyLog:
     async def info(self, *, timeout_s: float | None = None) -> LogInfo:
         self._fail_if_down()
         return await self._log.info(timeout_s=timeout_s)
+
+    async def _confirm(self, epoch: tuple[UUID, int] | None, timeout_s: float) -> None:
+        await self._log._confirm(epoch, timeout_s)
 
     async def close(self) -> None:
         """The log is shared; its owner closes it."""

@@ -2,25 +2,30 @@
 
 from __future__ import annotations
 
-from contextlib import ExitStack, closing
+from contextlib import ExitStack, closing, suppress
+from types import SimpleNamespace
 from uuid import uuid4
 
+import psycopg
 import pytest
 
-from landed import Key
+from landed import Key, KeyProblem
 from landed.log import Read, connect
 from tests.aggregates.shop import issue
 from tests.aggregates.test_renames import Release
 from tests.log.conformance.suite.harness import key, write
+from tests.support.standby import cancelled_waits
 from tests.system.log.failover.servers import Server, server_directory
 from tests.system.log.failover.test_failover import pair_of
 
 pytestmark = pytest.mark.slow
 
 
-def add(release: Release, cents: int) -> int:
+def add(release: Release, cents: int, name: str = "") -> int:
     card = release.kinds["card"]["1"]
-    return release.store.execute_sync(card, issue, cents, key=Key.shared(str(uuid4()))).state.cents
+    return release.store.execute_sync(
+        card, issue, cents, key=Key.shared(name or str(uuid4()))
+    ).state.cents
 
 
 @pytest.mark.parametrize("loss", ["failover", "snapshot"])
@@ -46,33 +51,41 @@ def test_no_command_sees_an_event_that_the_server_has_lost(loss):
         assert (add(other, 2), add(running, 4)) == (3, 7)
 
 
-@pytest.mark.parametrize(("is_strict", "restores"), [(True, 0), (False, 1)])
-async def test_a_failover_counts_as_a_restore_unless_both_servers_replicate_synchronously(
-    is_strict, restores
-):
-    with pair_of(is_strict=is_strict) as pair:
+async def test_a_failover_counts_as_a_restore_even_with_a_synchronous_standby():
+    """It lacks a commit whose wait was cancelled, which any process may have read."""
+    with pair_of(is_strict=True) as pair:
         async with await connect(f"postgresql://postgres@{pair.hosts}/postgres") as log:
             await log.write(write(key(), 1))
             before = await log.info()
             pair.primary.kill()
             pair.promote_standby()
             assert len((await log.read(Read(key()))).batches) == 1
-            assert (await log.info()).restore_epoch == before.restore_epoch + restores
-
-
-async def test_a_failover_counts_as_a_restore_after_synchronous_replication_is_turned_off():
-    """An operator turns synchronous replication off on the primary alone."""
-    with pair_of(is_strict=True) as pair:
-        pair.primary.crash()
-        pair.primary.start()
-        pair.primary.set_standby_names("*")
-        pair.primary.wait_for_standby()
-        async with await connect(f"postgresql://postgres@{pair.hosts}/postgres") as log:
-            await log.write(write(key(), 1))
-            before = await log.info()
-            pair.primary.set_standby_names("")
-            await log.read(Read(key()))
-            pair.primary.kill()
-            pair.promote_standby()
-            await log.read(Read(key()))
             assert (await log.info()).restore_epoch == before.restore_epoch + 1
+
+
+@pytest.mark.parametrize("is_other_first", [False, True])
+def test_a_retry_executes_a_command_that_only_the_old_primary_had(is_other_first):
+    """The process has cached that command's result. Another one may reuse its version first."""
+    with server_directory() as home, ExitStack() as stack:
+        old, new = Server(home, "old"), Server(home, "new")
+        stack.callback(old.stop)
+        stack.callback(new.stop)
+        old.initdb()
+        old.start()
+        url = f"postgresql://postgres@127.0.0.1:{old.port},127.0.0.1:{new.port}/postgres"
+        running, other = (stack.enter_context(closing(Release(url, "card"))) for _ in range(2))
+        add(running, 1)
+        new.copy(old)
+        primary = SimpleNamespace(admin=lambda: psycopg.connect(old.conninfo, autocommit=True))
+        with cancelled_waits(primary), pytest.raises(KeyProblem):
+            add(running, 100, "lost")
+        old.kill()
+        new.start()
+        new.promote()
+        if is_other_first:
+            add(other, 2)
+        with suppress(KeyProblem):
+            add(running, 100, "lost")
+        expected = 103 if is_other_first else 101
+        assert add(running, 100, "lost") == expected
+        assert other.store.load_sync(other.kinds["card"]["1"]).state.cents == expected

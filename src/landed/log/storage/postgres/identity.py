@@ -4,8 +4,8 @@ A position is ``(transaction id + shift) * 2^18 + ordinal``. Transaction ids inc
 one timeline of one cluster. In two cases, ``shift`` is raised so that new positions exceed all
 earlier ones:
 
-- A standby was promoted. Its transaction ids may repeat those of the old primary. Unless commits
-  waited for a standby, it may lack some, so it also counts as a restore.
+- A standby was promoted. Its transaction ids may repeat those of the old primary. It also counts
+  as a restore, because even a synchronous one lacks commits whose wait was cancelled, and those were readable.
 - The log was restored from a dump. Transaction ids may be much lower and the history may have
   diverged, so ``restore_epoch`` is also incremented.
 
@@ -103,9 +103,8 @@ def sync_identity(conn: Connection, known: CheckedServer | None) -> CheckedServe
     """Detect a database restore or failover, and return the log's UUID and restore counter.
 
     The current server is compared with the one recorded in the ``landed_log`` row, which is
-    created if it is missing. A restore increments the counter, and so does a failover that may have lost
-    commits. After any restore or failover, new log positions skip ahead, so that no earlier position is
-    reused.
+    created if it is missing. A restore increments the counter, and so does a failover. New log positions
+    then skip ahead, so that no earlier position is reused.
 
     ``known`` is what this process saw last. A backup may have a lower counter.
 
@@ -130,13 +129,10 @@ def sync_identity(conn: Connection, known: CheckedServer | None) -> CheckedServe
     if known is not None and known.identity.log_id != log_id:
         known = None
     seen_epoch = 0 if known is None else known.identity.restore_epoch
-    is_promoted = stored.timeline != timeline
-    # A cluster that commits without a standby now may have done so before the failover too.
-    was_replicated = waits_for_standby and (known is None or known.waits_for_standby)
     is_copy = (
         stored.table_oid != table_oid
         or cluster not in ("", stored.cluster)
-        or (is_promoted and not was_replicated)
+        or stored.timeline != timeline
         # Only a running process sees these. A higher epoch shows that another one has noticed.
         or (
             known is not None
@@ -144,14 +140,11 @@ def sync_identity(conn: Connection, known: CheckedServer | None) -> CheckedServe
             and stored.restore_epoch <= seen_epoch
         )
         # Two clusters can give a table the same OID, but transaction ids never go back in one.
-        or (not is_promoted and xid + stored.shift < highest >> ORDINAL_BITS)
+        or xid + stored.shift < highest >> ORDINAL_BITS
     )
     identity = LogIdentity(log_id, stored.restore_epoch)
     if is_copy:
         identity = LogIdentity(log_id, max(stored.restore_epoch, seen_epoch) + 1)
-    else:
-        place["cluster"] = stored.cluster  # another role may be able to read it
-    if is_copy or is_promoted:
         shift = max(highest >> ORDINAL_BITS, xid + stored.shift) + MARGIN - xid
         if xid + shift + MARGIN > TRANSACTIONS_MAX:
             raise IncompatibleStorageError(
