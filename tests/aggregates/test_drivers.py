@@ -8,9 +8,11 @@ from contextlib import ExitStack, contextmanager
 from types import SimpleNamespace
 
 import pytest
-from sqlalchemy import event
+from psycopg.rows import namedtuple_row
+from psycopg2.extras import DictCursor, NamedTupleConnection, NamedTupleCursor
+from sqlalchemy import Engine, event, text
 
-from landed import Problem
+from landed import Problem, StorageError
 from landed.aggregates import commands
 from landed.cli.app import run
 from landed.log import RetryPolicy
@@ -18,7 +20,8 @@ from tests.aggregates.shop import Shop, issue, redeem
 from tests.aggregates.test_commands import new_key
 from tests.support import forked
 from tests.support.logs_on_postgres import DRIVERS, create_application_engine, dsn
-from tests.system.log.test_postgres_faults import query_server, role, server_setting
+from tests.support.standby import server_setting
+from tests.system.log.test_postgres_faults import query_server, role
 
 pytestmark = pytest.mark.real_loop
 
@@ -82,6 +85,45 @@ def test_a_listener_may_connect_by_itself_with_its_own_timeout(replica, postgres
 
     listeners = [("do_connect", remove_timeout), ("do_connect", connect)]
     assert change(replica(postgres_place.new_log(), listeners), issue, 5) == 5
+
+
+@pytest.mark.parametrize(
+    ("replica", "name", "factory"),
+    [
+        ("psycopg2", "cursor_factory", NamedTupleCursor),
+        ("psycopg2", "cursor_factory", DictCursor),
+        ("psycopg2", "connection_factory", NamedTupleConnection),
+        ("psycopg", "row_factory", namedtuple_row),
+        ("psycopg_async", "row_factory", namedtuple_row),
+    ],
+    indirect=["replica"],
+)
+def test_the_log_does_not_build_rows_as_the_application_does(
+    replica, postgres_place, name, factory
+):
+    def add_factory(_dialect, _record, _args, parameters):
+        parameters[name] = factory
+
+    shop = replica(postgres_place.new_log(), [("do_connect", add_factory)])
+    assert (change(shop, issue, 5), change(shop, redeem, 2)) == (5, 3)
+    assert len(shop.store.history_sync(shop.cards["a"])) == 2
+
+
+def test_a_listeners_sql_error_is_not_reported_as_an_unreachable_database(
+    replica, postgres_place, request
+):
+    """SQLAlchemy calls the listeners of the class ``Engine`` on the log's connections too."""
+
+    def select_tenant(conn):
+        conn.execute(text("SELECT tenant FROM missing_table"))
+
+    shop = replica(postgres_place.new_log())
+    event.listen(Engine, "begin", select_tenant)
+    request.addfinalizer(lambda: event.remove(Engine, "begin", select_tenant))
+    with pytest.raises(
+        StorageError, match=r'^the database failed: .*"missing_table" does not exist'
+    ):
+        change(shop, issue, 5)
 
 
 WITHOUT_PSYCOPG = """
