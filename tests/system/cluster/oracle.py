@@ -6,6 +6,7 @@ import json
 import threading
 import time
 from collections import Counter, defaultdict
+from collections.abc import Iterable
 from contextlib import ExitStack, suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from itertools import pairwise
@@ -91,11 +92,11 @@ class Clients:
         self._is_stopping = threading.Event()
         self._threads: list[threading.Thread] = []
 
-    def start(self) -> None:
+    def start(self, kinds: Iterable[str] = EXPECTED) -> None:
         self.stop()
         self._is_stopping.clear()
         self._threads = [
-            threading.Thread(target=self._run, args=[kind], daemon=True) for kind in EXPECTED
+            threading.Thread(target=self._run, args=[kind], daemon=True) for kind in kinds
         ]
         for thread in self._threads:
             thread.start()

@@ -7,10 +7,11 @@ import os
 import shutil
 import subprocess
 import sys
+import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from importlib.util import find_spec
 from typing import Any
 
@@ -213,6 +214,24 @@ class Cluster:
     def cut_off_standbys(self) -> None:
         for (pid,) in query(self.primary.url, "SELECT pid FROM pg_stat_replication"):
             psutil.Process(pid).suspend()
+
+    @contextmanager
+    def cancelling_waits(self) -> Iterator[None]:
+        """Cancel each commit that waits for a standby, as a script against slow queries would."""
+        cancel = "SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE wait_event = 'SyncRep'"
+        url, is_over = self.primary.url, threading.Event()
+
+        def repeat() -> None:
+            while not is_over.wait(0.1):
+                query(url, cancel)
+
+        with ThreadPoolExecutor() as pool:
+            cancelling = pool.submit(repeat)
+            try:
+                yield
+            finally:
+                is_over.set()
+            cancelling.result()
 
     def recover_from(self, killed: Node) -> None:
         """Wait for Patroni's failover, and let the old primary rejoin."""

@@ -4,8 +4,12 @@ from __future__ import annotations
 
 import os
 import sys
+from collections.abc import Iterator
+from contextlib import contextmanager
 from itertools import count
 from pathlib import Path
+
+import psutil
 
 from tests.ops.restores.shop import listed_incidents
 from tests.system.cluster.oracle import EXPECTED, Clients, Provider, audit
@@ -88,6 +92,19 @@ class Service:
         self.worker.stop()
         for web in self.webs:
             web.kill()
+
+    @contextmanager
+    def frozen_worker(self) -> Iterator[None]:
+        """Suspend the worker, so that it later finds work without having to start."""
+        parent = psutil.Process(self.worker.popen.pid)
+        processes = [parent, *parent.children(recursive=True)]
+        for process in processes:
+            process.suspend()
+        try:
+            yield
+        finally:
+            for process in processes:
+                process.resume()
 
     def probe(self, name: str) -> set[int]:
         return {HTTP.get(f"{url}/landed/{name}").status_code for url in self.clients.urls}

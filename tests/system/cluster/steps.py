@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from functools import partial
 from typing import Literal, NamedTuple
 
@@ -109,6 +109,43 @@ def crash_with_synchronous_standby(cluster: Cluster, services: Services) -> None
     for_each(services, partial(redeploy, is_lossless=False))
 
 
+def crash_after_cancelled_waits(cluster: Cluster, services: Services) -> None:
+    """Kill a primary with commits that no standby has, while the standbys have effects to send."""
+    cluster.set_synchronous(is_on=True)
+    for_each(services, partial(redeploy, is_lossless=True))
+    for_each(services, finish_work)
+    primary = cluster.primary
+    with ExitStack() as stack:
+        for service in services:
+            stack.enter_context(service.frozen_worker())
+            service.clients.start()
+        for_each(services, Service.wait_for_requests)
+        for_each(services, lambda service: service.clients.stop())
+        cluster.wait_until_healthy()
+        cluster.cut_off_standbys()
+    with cluster.cancelling_waits():
+        for_each(services, wait_for_retries)
+    primary.kill()
+    cluster.recover_from(primary)
+    for service in services:
+        with suppress(AssertionError):  # the audit says more than a timeout
+            finish_work(service)
+        wrong, lost = service.audit()
+        assert not wrong | lost, f"{service.name}: {sorted(wrong)}, and lost: {sorted(lost)}"
+    cluster.set_synchronous(is_on=False)
+    for_each(services, partial(redeploy, is_lossless=False))
+
+
+def wait_for_retries(service: Service) -> None:
+    """Send webhooks and commands until they have been retried, and the worker has tried its effects."""
+    clients = service.clients
+    earlier = clients.statuses.total()
+    clients.start(["webhook", "deposit"])  # an order commits in the application's own transaction
+    wait_for("responses", lambda: clients.statuses.total() >= earlier + 12)
+    untried = "SELECT 1 FROM landed.landed_effects WHERE function = 'ship' AND attempt_no = 0"
+    wait_for("the attempts", lambda: not service.query(untried))
+
+
 def redeploy(service: Service, *, is_lossless: bool) -> None:
     service.stop()
     service.start(is_lossless=is_lossless)
@@ -173,6 +210,7 @@ STEPS = {
     "patching-no-workers": Step(partial(without_workers, patch)),
     "expiry": Step(let_expire),
     "synchronous-crash": Step(crash_with_synchronous_standby),
+    "cancelled-waits": Step(crash_after_cancelled_waits),
     "unannounced": Step(switch_over_unannounced, "pages"),
     "lossy-crash": Step(crash_and_lose_commits, "pages"),
     "sabotage": Step(partial(crash_and_lose_commits, is_sabotaged=True), "failure"),
