@@ -66,7 +66,7 @@ _WARNINGS: Final = (
     incidents.HELD_BACK,
     incidents.NEVER_FINISHES,
 )
-_HELD_BACK: Final = "Earlier calls are still running after their timeout"
+HELD_BACK_ERROR: Final = "Earlier calls are still running after their timeout"
 _NEVER_ENDED: Final = (
     "Its thread was still running, long after its timeout, when its worker stopped."
 )
@@ -287,9 +287,9 @@ class FailureRecorder:
             return
         has_id = task_rows.c.task_id.in_([task_id, previous_id or task_id])
         is_repeat = (
-            _HELD_BACK in db.conn.scalars(select(task_rows.c.last_error).where(has_id)).all()
+            HELD_BACK_ERROR in db.conn.scalars(select(task_rows.c.last_error).where(has_id)).all()
         )
-        tasks.record_failure(db.conn, task_id, _HELD_BACK, attempts=0, keeps_place=True)
+        tasks.record_failure(db.conn, task_id, HELD_BACK_ERROR, attempts=0, keeps_place=True)
         if delay_s:
             claims.postpone(db, task.claim, delay_us=int(delay_s * 1_000_000))
         claims.release(db.conn, [task.claim])
@@ -297,7 +297,7 @@ class FailureRecorder:
         is_reported = incidents.is_open(db.conn, kind=STILL_FAILING, subject_id=str(task_id))
         if is_persistent and is_repeat and not is_reported:
             cause = incidents.cause_digest(incidents.HELD_BACK, task.handler.function_name)
-            failure = TaskFailure(f"{_HELD_BACK} in the worker {self._owner}.", None, cause)
+            failure = TaskFailure(f"{HELD_BACK_ERROR} in the worker {self._owner}.", None, cause)
             incidents.open_incident(db, _build_incident(task, incidents.HELD_BACK, failure))
 
     def record_never_ended(self, db: AppConnection, task: LoadedTask) -> None:
