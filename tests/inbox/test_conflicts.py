@@ -100,7 +100,7 @@ async def test_each_conflict_is_decided_alone_and_reaches_the_handler_of_its_own
         assert event_ids(app_db) == []
 
 
-async def test_a_flood_under_one_id_pages_once_for_each_type_and_holds_up_no_key(app_db, caplog):
+async def test_a_flood_under_one_id_pages_once_and_holds_up_no_key(app_db, caplog):
     async with Bank(app_db, order_by="{account}") as bank:
         await bank.send("paid", 0, account="a")
         await asyncio.gather(
@@ -116,7 +116,7 @@ async def test_a_flood_under_one_id_pages_once_for_each_type_and_holds_up_no_key
             ("conflict", 10)
         ] * 2
         await bank.deliver_pages()
-    assert alerted_severities(caplog) == ["critical"] * 2
+    assert alerted_severities(caplog) == ["critical"]
 
 
 async def test_an_api_upgrade_is_one_warning_but_another_type_is_critical(app_db, caplog):

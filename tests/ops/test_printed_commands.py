@@ -25,7 +25,7 @@ class Checkout(SampleApp):
         """Deliver an event that has no handler, and return its incident."""
         await self.deliver(type, {"id": "cs_1", "client_reference_id": subject}, f"evt_{type}")
         await self.work()
-        await self.deliver_pages()
+        await self.deliver_pages(after=3600)  # the incidents of a source share their pages
         return next(card for card in await self.incidents() if card["subject"] == subject)
 
     async def paste(self, command):

@@ -37,7 +37,7 @@ HANDLED_POLL_S: Final = 0.05
 """A request waits for the event's handlers for up to ``HANDLED_TRIES`` times this many seconds."""
 _REDELIVERY_TEXT: Final = {
     "duplicate": ("Received again", "a duplicate, so no handler ran"),
-    "conflict": ("Received again with a different payload", "that delivery is quarantined"),
+    "conflict": ("Received again with a different payload", "no handler ran for that delivery"),
 }
 
 

@@ -16,7 +16,7 @@ from typing import Any, Final, NamedTuple
 from sqlalchemy import ColumnElement, Connection, exists, func, select, update
 
 from landed._internal.fingerprint import digest_parts
-from landed.db.connection import AppConnection
+from landed.db.connection import AppConnection, insert_into
 from landed.db.statements import BYTES, FLAG, NUMBER, TEXT, BulkStatement, StatementParts
 from landed.db.tables import markers
 
@@ -103,6 +103,13 @@ def write(db: AppConnection, new_markers: Sequence[Marker]) -> None:
         for marker in new_markers
     }
     _WRITE.run(db, [rows[digest] for digest in sorted(rows)])  # one lock order prevents deadlocks
+
+
+def add(db: AppConnection, digest: bytes) -> bool:
+    """Store a marker that has only a digest. Return ``False`` if it exists."""
+    statement = insert_into(db.conn, markers).values(digest=digest, state="", fingerprint=b"")
+    new_row = db.conn.execute(statement.on_conflict_do_nothing().returning(markers.c.digest))
+    return new_row.first() is not None
 
 
 def amend(conn: Connection, marker: Marker, **details: object) -> bool:

@@ -128,15 +128,14 @@ def find_matches(db: AppConnection, reference: str, tenant: str | None = None) -
 
 
 def _find_conflicts(conn: Connection, receipt_ids: Collection[UUID]) -> set[UUID]:
-    """Return the deliveries that were quarantined under the ids of these events, unless they name another subject."""
+    """Return the deliveries that were quarantined or ignored under the ids of these events, unless they name another subject."""
     identify = attrgetter("source", "event_source", "event_id", "tenant")
     events = [row for row in _select_rows(conn, receipts.c.receipt_id, receipt_ids) if row.event_id]
     names = {(identify(row), subject) for row in events for subject in (row.subject, None)}
     return {
         row.receipt_id
         for row in _select_rows(conn, receipts.c.event_id, {row.event_id for row in events})
-        if row.disposition in ("quarantined", "released", "rejected")
-        and (identify(row), row.subject) in names
+        if row.disposition != "accepted" and (identify(row), row.subject) in names
     }
 
 

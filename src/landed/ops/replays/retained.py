@@ -229,7 +229,7 @@ def _enqueue(
     query = select(receipts).where(receipts.c.receipt_id == receipt_id)
     row = db.conn.execute(query).mappings().one()
     source = row["source"]
-    accept_ignored(db.conn, receipt_id)  # otherwise a resend would handle it a second time
+    accept_ignored(db, receipt_id)  # otherwise a resend would handle it a second time
     source_config = sources_of(registry)[source]
     positions = {}
     if (source_config.order_by or source_config.object_id) and isinstance(row["body"], bytes):
