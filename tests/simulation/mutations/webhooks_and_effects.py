@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from contextlib import suppress
+from datetime import timedelta
 from typing import Any, Final
 from uuid import uuid4
 
@@ -35,6 +36,7 @@ from landed.inbox import (
     broker,
     catch_up,
     classification,
+    handled_ids,
     provider,
     quarantine,
     receipts,
@@ -54,7 +56,8 @@ from landed.worker.definitions import attempt_scope
 from landed.worker.dispatch import shared_limits
 from landed.worker.dispatch.dispatcher import QueueRunner
 from landed.worker.dispatch.loops import Grace
-from landed.worker.execution import non_atomic_caller, runner
+from landed.worker.execution import cron, non_atomic_caller, runner
+from landed.worker.execution.cron import Scheduler
 from landed.worker.execution.failures import FailureRecorder
 from landed.worker.execution.non_atomic_caller import NonAtomicCaller
 from landed.worker.store import alerts, incidents, tasks
@@ -702,6 +705,34 @@ def only_newest_conflict_kept(swap: Swap) -> None:
 def conflict_takes_first_type(swap: Swap) -> None:
     event = "replace(arrival.event, type=(existing or arrival.event).type)"
     swap.edit(receipts._quarantine_conflict, "disposition=hold", f"disposition=hold, event={event}")
+
+
+_ADDS_UP: Final = "released_events_add_up"
+
+
+@_rule("A released event joins its object's order", "it runs at once", _ADDS_UP)
+def released_event_is_unordered(swap: Swap) -> None:
+    swap.edit(receipts.enqueue_released, "first_attempt_positions(db, new_receipts) | ", "")
+
+
+@_rule("A released conflict has its own id", "it keeps that of the first event", _ADDS_UP)
+def released_event_keeps_first_id(swap: Swap) -> None:
+    swap(handled_ids, "assign_id", lambda db, receipt_id: None)
+
+
+@_rule("A tick waits for a failing run", "it is enqueued", "failed_ticks_do_not_pile_up")
+def failed_ticks_pile_up(swap: Swap) -> None:
+    swap(Scheduler, "_has_equal_run", lambda *args: False)
+
+
+@_rule("A tick waits only for a run that is due soon", "it waits for any", "schedule_never_stops")
+def tick_waits_for_a_long_backoff(swap: Swap) -> None:
+    swap(cron, "_RETRY_MARGIN", timedelta(days=1))
+
+
+@_rule("A tick does not wait beyond a timeout", "it waits for the end", "schedule_never_stops")
+def tick_waits_for_a_hung_run(swap: Swap) -> None:
+    swap.edit(Scheduler._has_equal_run, "run.run_lock is None", "True")
 
 
 @_rule(

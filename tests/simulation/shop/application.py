@@ -36,7 +36,7 @@ from landed import (
     Tombstoned,
 )
 from landed.effects import Contract, Fence
-from tests.simulation.shop import conflicts
+from tests.simulation.shop import conflicts, schedules
 from tests.simulation.shop.history import History, Work
 from tests.simulation.shop.machine import Machine
 from tests.simulation.shop.route import Route
@@ -172,12 +172,9 @@ class Shop:
         for function in sorted(app.functions, key=lambda one: one.kind != "effect"):
             getattr(self, f"_add_{function.kind}")(function)
         if app.has_conflicts:
-            source = conflicts.register(self.landed, app)
-            for type, id in conflicts.HANDLERS.items():
-                handle = partial(self._handle_reused, type)
-                source.on(type)(
-                    self._function(Function(id), handle, event=ReceivedEvent, db=self._session)
-                )
+            self._add_second_source()
+        if app.summary is not None:
+            self._add_summary(Function(schedules.SUMMARY.function, app.summary))
         if app.hook:
             self.landed.around(self._faulty_hook)
         if app.is_ordinary:
@@ -360,7 +357,7 @@ class Shop:
                 working = self._world.take_long(work, LONG_TASK_S, timeout_s)
             else:
                 working = self._world.spend_time(_WORKING_S)
-            yield working if self.is_async else self._machine.wait_for(working)
+            yield self._wait_for(working)
         yield from self._in_own_session(
             lambda own: (yield self.record(own, "ran", work, **details))
         )
@@ -422,9 +419,44 @@ class Shop:
         handler = self._function(function, handle, event=event, db=self._session)
         self._source.on(function.type, **options)(handler)
 
-    def _handle_reused(self, type: str, event: ReceivedEvent, db: Any) -> Calls:
-        work = _work("event", event.object["item"])
-        yield self.record(db, "handled_reused", work, type=type, header=event.headers["item"])
+    def _add_second_source(self) -> None:
+        def handle(type: str, event: ReceivedEvent, db: Any, **details: Any) -> Calls:
+            work = _work("event", event.object["item"])
+            details |= {"type": type, "header": event.headers["item"], "id": event.id}
+            yield self.record(db, "handled_reused", work, **details)
+
+        def top_up(event: ReceivedEvent, db: None) -> Calls:
+            work = _work("event", event.object["item"])
+            self._history.refresh()
+            wallet = conflicts.read_wallet(self._history, work.tenant)
+            if event.id not in wallet:
+                yield self._wait_for(self._world.spend_time(_WORKING_S))
+                write = partial(handle, "credited", event, wallet=wallet | {event.id: work.item})
+                yield from self._in_own_session(write)
+            self._history.record("topped_up", work)
+
+        source = conflicts.register(self.landed, self.app)
+        parameters = {"event": ReceivedEvent, "db": self._session}
+        for type, id in conflicts.HANDLERS.items():
+            if type != "credited":
+                source.on(type)(self._function(Function(id), partial(handle, type), **parameters))
+            elif self.app.has_wallet:  # transactions never overlap here, but these calls can
+                function = Function(id, {"atomic": False})
+                source.on(type, **function.options)(self._function(function, top_up, **parameters))
+
+    def _add_summary(self, function: Function) -> None:
+        def summarize(db: Any) -> Calls:
+            fault = self._world.next_fault(function.id)
+            self._history.record("began_summary", fault=fault)
+            self._world.trigger_fault(schedules.SUMMARY, fault)
+            if fault == "hang":
+                yield self._wait_for(asyncio.sleep(schedules.HANG_S))
+            self._history.record("summarized")
+
+        self.landed.job(**function.options)(self._function(function, summarize, db=self._session))
+
+    def _wait_for(self, work: Any) -> Any:
+        return work if self.is_async else self._machine.wait_for(work)
 
     def _add_job(self, function: Function) -> None:
         def run(db: Any, item: str, user: str) -> Calls:

@@ -163,9 +163,10 @@ class Deployment:
 
     @property
     def _holds_locks(self) -> bool:
-        functions = [one for process in self.live for one in process.shop.app.functions]
-        is_postgres = self.database.url.startswith("postgres")
-        return is_postgres and not all(one.is_atomic for one in functions)
+        return self.database.url.startswith("postgres") and any(
+            app.has_wallet or app.summary or not all(one.is_atomic for one in app.functions)
+            for app in (process.shop.app for process in self.live)
+        )
 
     async def _supervise(self) -> None:
         for position, process in enumerate(self.live):

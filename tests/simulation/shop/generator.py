@@ -10,7 +10,7 @@ from dataclasses import replace
 from random import Random
 from typing import Any, Final
 
-from tests.simulation.shop.conflicts import add_conflicts
+from tests.simulation.shop.conflicts import add_conflicts, add_top_ups
 from tests.simulation.shop.impatience import add_impatient_operator
 from tests.simulation.shop.outages import (
     add_database_outage,
@@ -42,6 +42,7 @@ from tests.simulation.shop.scenario import (
     Scenario,
     Wait,
 )
+from tests.simulation.shop.schedules import add_failing_schedule
 from tests.simulation.shop.senders import TOMBSTONES
 from tests.simulation.shop.world import KEY_TTL_S, OUTAGE, PROVIDER_FAULTS, SINK_FAULTS
 
@@ -81,7 +82,7 @@ def generate(seed: int) -> Scenario:
         scenario = add_routine_events(scenario, rng)
     scenario = add_database_outage(add_refused_repeats(scenario))
     scenario = add_conflicts(add_superseded_writes(add_replayed_refusals(scenario)))
-    return add_impatient_operator(scenario)
+    return add_failing_schedule(add_top_ups(add_impatient_operator(scenario)))
 
 
 def _add_batches(scenario: Scenario) -> Scenario:
@@ -262,6 +263,8 @@ def apply(app: App, step: Deploy) -> App | None:
         function = step.value
         is_orphan = function.kind == "done" and not app.get(function.id.replace("d", "e"))
         return None if is_orphan or app.get(function.id) else repair(app.with_function(function))
+    if step.change == "app":
+        return replace(app, **step.value)
     if step.change == "contract":
         declarations = ("idempotency_ttl", "checks_key_first")
         options = {k: v for k, v in app.apis[step.function].items() if k not in declarations}

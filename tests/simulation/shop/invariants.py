@@ -10,7 +10,7 @@ from itertools import combinations, pairwise, product
 from math import inf
 from typing import Any, Final
 
-from tests.simulation.shop import conflicts, impatience
+from tests.simulation.shop import conflicts, impatience, schedules
 from tests.simulation.shop.deployment import Deployment
 from tests.simulation.shop.history import Fact, Work
 from tests.simulation.shop.scenario import Order
@@ -20,6 +20,9 @@ INVARIANTS: Final = {
     "only_committed_work_runs": "Work runs only if its transaction committed, and as its tenant",
     "only_authentic_events_are_accepted": "A webhook is acknowledged if, and only if, it is signed",
     "conflict_is_its_own_event": "Each acknowledged delivery under a reused id is handled once by its own type's handler, is rejected by an operator, or has an open incident",
+    "released_events_add_up": "Released events about one object run one at a time, each with its own id",
+    "failed_ticks_do_not_pile_up": "After an outage, a job without a `tick` makes up for all failed ticks with one run",
+    "schedule_never_stops": "A run that is parked, hangs or has a long backoff does not stop its schedule",
     "request_commits_once": "An idempotent function commits at most once per key",
     "request_outlasts_an_outage": "After a short outage of the database, a retry under `once` gets the route's response, and no incident opens",
     "task_commits_once": "A handler, job or done function commits once, plus once per replay",
@@ -143,6 +146,18 @@ class Oracle:
 
     def _conflict_is_its_own_event(self) -> Iterator[str]:
         return conflicts.find_mishandled(self._history)
+
+    def _released_events_add_up(self) -> Iterator[str]:
+        return conflicts.find_wrong_wallets(self._history)
+
+    def _failed_ticks_do_not_pile_up(self) -> Iterator[str]:
+        count = most_within([fact.at_s for fact in self._find("summarized")], schedules.PERIOD_S)
+        # The retry, the tick that has waited for it, the next tick, and a repeat after a crash.
+        if count > 4:
+            yield f"{schedules.SUMMARY} ran {count} times within one period"
+
+    def _schedule_never_stops(self) -> Iterator[str]:
+        return schedules.find_stops(self._history, self._deployment.skips_ended_s)
 
     def _request_commits_once(self) -> Iterator[str]:
         counts = Counter((fact.work, fact.key) for fact in self._find("requested"))
@@ -562,7 +577,7 @@ class Oracle:
         return bool(is_repeated or self._is_decided(work))
 
     def _first_attempts_keep_their_order(self) -> Iterator[str]:
-        # A dry run and a released conflict call handlers outside the order.
+        # A dry run calls handlers outside the order, and a released copy has the work of its original.
         if any(self._find(verb) for verb in ("restored", "previewed", "duplicated")):
             return
         events = [

@@ -54,7 +54,7 @@ def run(scenario: Scenario, database: Database) -> History:
 
 def on_machine(seed: int, database: Database, main: Any) -> Any:
     machine = Machine(seed)
-    machine.before_statement = lambda: database.set_clock(machine.now_s())
+    machine.before_statement = lambda statement: database.set_clock(machine.now_s(), statement)
     try:
         with machine.installed():
             return machine.run_until_complete(main(machine))
@@ -275,7 +275,7 @@ class Run:
 
     async def _reuse_id(self, step: steps.ReuseId) -> None:
         process, work = self._process(step.process), self._work("event", step.item, step.tenant)
-        if process.shop.app.has_conflicts:
+        if conflicts.can_handle(process.shop.app, work):
             sending = process.client.post(**conflicts.create_request(work))
             (await self._deployment.call(process, sending)).raise_for_status()
             self._history.record_stored("acknowledged_reused", work)
@@ -373,9 +373,9 @@ class Run:
         if step.kind == "event":
             await self._replay_event()
             return
-        if step.kind == "release":
+        if kind := {"release": "quarantined", "conflicts": "conflict"}.get(step.kind):
             incidents = await operator.incidents()
-            await operator.resolve_all([one for one in incidents if one["kind"] == "quarantined"])
+            await operator.resolve_all([one for one in incidents if one["kind"] == kind])
             return
         since_s = max(history.first("starting").at_s - 60, history.now_s() - generator.DAY)
         run_command = self._deployment.run_command
@@ -476,7 +476,8 @@ class Run:
             for command in re.findall(r"run: landed admin (.*) --app", error):
                 await self._command("admin", *shlex.split(command))
             await deployment.restart(app)
-        history.record("deployed", change=step.change, function=step.function)
+        if step.change != "app":  # that changes no function, so it excuses nothing
+            history.record("deployed", change=step.change, function=step.function)
         self._previous = old
         if not step.overlaps:
             await self._retire_old_releases()

@@ -97,6 +97,10 @@ class App(Data):
     """It has a route with ``once``, in FastAPI if it ``is_async``, and otherwise in Flask."""
     has_conflicts: bool = False
     """It has a second source, whose sender reuses ids. See ``conflicts.py``."""
+    has_wallet: bool = False
+    """That source also has a handler that reads, changes and writes one object."""
+    summary: dict[str, Any] | None = None
+    """The options of a job without a ``tick``. See ``schedules.py``."""
 
     def get(self, id: str) -> Function | None:
         return next((one for one in self.functions if one.id == id), None)
@@ -277,7 +281,8 @@ class Resume(Data):
 @data
 class Replay(Data):
     kind: str = "replay"
-    """``"replay"``, ``"backfill"``, ``"release"`` from quarantine, or ``"event"`` for the dashboard's button."""
+    """``"replay"``, ``"backfill"``, ``"release"`` from quarantine, the release of ``"conflicts"``, or ``"event"`` for
+    the dashboard's button."""
     rate: float = 100
     dies_at: int | None = None
     """The command is killed after this many commits, and is then run again."""
@@ -310,7 +315,7 @@ class Deploy(Data):
 
     ``add``, ``remove`` and ``options`` are ordinary changes. ``name`` and ``alias`` rename a function as the
     guides say. ``rename``, ``api`` and ``key`` change an identity, and may be rejected. ``contract`` changes
-    the options of an ``Api``. ``rollback`` starts the previous release.
+    the options of an ``Api``. ``app`` sets fields of the ``App``. ``rollback`` starts the previous release.
     """
 
     change: str

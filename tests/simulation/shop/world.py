@@ -85,20 +85,20 @@ class World:
         self.calls = 0
         self._machine = machine
         self._history = history
-        self.senders = Senders(machine, history, self._next_fault)
+        self.senders = Senders(machine, history, self.next_fault)
         self._late: list[_Request] = []
         self._responses: dict[str, tuple[float, int, Any]] = {}
         self._executed: dict[str, Fact] = {}
         self._tombstones: set[str] = set()
         self._fences: dict[tuple[str, str], tuple[int, str]] = {}
 
-    def _next_fault(self, target: str) -> str | None:
+    def next_fault(self, target: str) -> str | None:
         self._machine.check_alive()
         return self.faults[target].pop(0) if self.faults[target] else None
 
     def begin(self, work: Work, **details: Any) -> str | None:
         """Record that a function was called, and return the fault that it must pass to ``trigger_fault``."""
-        fault = self._next_fault(work.function)
+        fault = self.next_fault(work.function)
         self._history.record("called", work, fault=fault, **details)
         return fault
 
@@ -136,7 +136,7 @@ class World:
         self.deliver_late_requests()
         if request.method == "POST":
             return await self._write(request)
-        key, fault = request.url.path[1:], self._next_fault("lookups")
+        key, fault = request.url.path[1:], self.next_fault("lookups")
         work = Work(*json.loads(request.headers["work"]))
         executed = self._executed.get(key)
         if request.method == "PUT" and executed is None and fault != "drop":
@@ -154,7 +154,7 @@ class World:
 
     async def _write(self, request: httpx.Request) -> httpx.Response:
         provider, body = request.url.host, json.loads(request.content)
-        work, fault = Work(*body["work"]), self._next_fault(provider)
+        work, fault = Work(*body["work"]), self.next_fault(provider)
         key = request.headers.get("idempotency-key") or body["key"]
         sent = self._history.record(
             "sent",
@@ -258,7 +258,7 @@ class World:
 
     async def consume(self, outbox: str, message: OutgoingMessage) -> Delivered | NotDelivered:
         work = Work(outbox, message.tenant, json.loads(message.data)["item"])
-        fault, id = self._next_fault(outbox), message.message_id
+        fault, id = self.next_fault(outbox), message.message_id
         self._history.record("called", work, fault=fault, id=id)
         if fault == "hang":
             await asyncio.sleep(3600)
