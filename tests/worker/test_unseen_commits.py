@@ -105,6 +105,28 @@ async def test_each_kind_of_failure_after_the_commit_has_an_incident(app_db, way
 
 
 @ON_POSTGRES
+async def test_a_shutdown_that_cuts_the_function_off_after_the_commit_opens_an_incident(
+    app_db, way
+):
+    app = Shop(app_db, way)
+
+    def work(db: Session) -> None:
+        db.execute(note("first"))
+        commit_on_the_driver(db)
+        FAILURES["a timeout"](db)
+
+    job = register(app, work)
+    async with app:
+        await enqueue(app, job, 7)
+        worker = app.landed.worker(grace=0)
+        running = asyncio.create_task(worker.run())
+        await until(app.notes)
+        worker.stop()
+        await running
+        assert ((await job.get(7)).state, len(await app.incidents())) == ("parked", 1)
+
+
+@ON_POSTGRES
 async def test_a_rollback_on_the_drivers_connection_saves_nothing(app_db, way):
     """It takes the record of the task's completion with it, so later writes would commit with each run."""
     app = Shop(app_db, way)
