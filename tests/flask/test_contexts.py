@@ -5,12 +5,12 @@ from contextlib import suppress
 import flask
 import pytest
 from flask_sqlalchemy import SQLAlchemy
-from sqlalchemy import create_engine, select
+from sqlalchemy import create_engine, event, func, select
 from sqlalchemy.orm import Session, scoped_session, sessionmaker
 
 from landed import Landed
 from landed.flask import init_app
-from tests.support.databases import on_sqlite
+from tests.support.databases import on_postgres, on_sqlite
 from tests.support.sample_app import note, notes
 from tests.worker.test_transactions import failures
 
@@ -79,6 +79,15 @@ def test_a_nested_context_that_ends_normally_changes_nothing(shop, ending):
         with reused:
             shop.write(f"{name} inner")
 
+    def with_g(name):
+        with shop.app.app_context():
+            flask.g.db = shop.session()
+            shop.write(f"{name} inner")
+
+    def in_blueprint(name):
+        with shop.app.app_context(), shop.app.test_request_context("/orders"):
+            shop.write(f"{name} inner")
+
     def in_except(name):
         try:
             int("not a number")
@@ -87,7 +96,15 @@ def test_a_nested_context_that_ends_normally_changes_nothing(shop, ending):
 
     helpers = {
         helper.__name__: helper
-        for helper in (in_context, in_request, in_two_contexts, in_reused_context, in_except)
+        for helper in (
+            in_context,
+            in_request,
+            in_two_contexts,
+            in_reused_context,
+            with_g,
+            in_blueprint,
+            in_except,
+        )
     }
 
     @shop.landed.job(concurrency=1)
@@ -98,7 +115,13 @@ def test_a_nested_context_that_ends_normally_changes_nothing(shop, ending):
 
     def teardown(_error):
         getattr(shop.session, ending)()
+        if "db" in flask.g:
+            flask.g.pop("db").close()
 
+    blueprint = flask.Blueprint("orders", __name__)
+    blueprint.add_url_rule("/orders", "list", lambda: "")
+    blueprint.teardown_request(teardown)
+    shop.app.register_blueprint(blueprint)
     shop.app.teardown_request(teardown)
     expected = [f"{name} {part}" for name in helpers for part in ("before", "inner", "after")]
     assert shop.run(job, *helpers, teardown=teardown) == sorted(expected)
@@ -158,3 +181,40 @@ def test_only_a_teardowns_database_error_fails_a_call_that_has_not_committed(
     shop.run(job, "ann", teardown=teardown)
     is_failed = failing != "metrics" and not is_atomic
     assert (len(mails), len(shop.db.incidents())) == (1 + is_failed, is_failed)
+
+
+@pytest.mark.parametrize("has_written", [False, True])
+@pytest.mark.parametrize("failing", ["a listener of the commit", "an earlier teardown"])
+def test_a_teardown_that_loses_the_writes_of_a_call_fails_it(shop, failing, has_written):
+    calls = []
+
+    @shop.landed.job(atomic=False, backoff=0, retries=1)
+    def job(name: str) -> None:
+        calls.append(name)
+        flask.g.fails = len(calls) == 1
+        shop.session.execute(note(name) if has_written else select(notes))
+
+    def teardown(_error):
+        if flask.g.get("fails"):
+            if failing == "an earlier teardown":
+                raise ConnectionRefusedError
+            event.listen(shop.session(), "before_commit", lambda _: 1 / 0)
+        shop.session.commit()
+
+    assert shop.run(job, "ann", teardown=teardown) == ["ann"] * has_written
+    assert len(calls) == (1 if failing == "an earlier teardown" and not has_written else 2)
+
+
+@on_postgres
+def test_a_teardown_that_only_closes_a_lost_connection_repeats_nothing(shop, caplog):
+    mails = []
+
+    @shop.landed.job(atomic=False, backoff=0, retries=1)
+    def job(name: str) -> None:
+        pid = shop.session.scalar(select(func.pg_backend_pid()))
+        mails.append(name)
+        shop.db.rows(select(func.pg_terminate_backend(pid, 10_000)))
+
+    shop.run(job, "ann")
+    assert (mails, shop.db.incidents()) == (["ann"], [])
+    assert "A teardown_appcontext function failed" in caplog.text

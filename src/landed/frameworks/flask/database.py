@@ -139,7 +139,7 @@ class FlaskDatabase:
         with ExitStack() as stack:
             # A handler must not share `g` with others, even if its thread inherited a context.
             if self._current_app() is None or isinstance(session.bind, Connection):
-                stack.enter_context(in_new_context(self.app))
+                stack.enter_context(in_new_context(self.app, self.db.session.registry))
             registry = self.db.session.registry
             if registry.has():
                 stack.callback(registry.set, registry())
@@ -249,7 +249,7 @@ class FlaskRuntime(Runtime):
 
     def application_context(self) -> AbstractContextManager[object]:
         """Return a new Flask application context."""
-        return in_new_context(self._database.app)
+        return in_new_context(self._database.app, self._database.db.session.registry)
 
     def reopen(self) -> None:
         """Close the connection pool, so that Landed reconnects to the current app's database."""
