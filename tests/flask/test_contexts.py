@@ -12,7 +12,7 @@ from landed import Landed
 from landed.flask import init_app
 from tests.support.databases import on_postgres, on_sqlite
 from tests.support.sample_app import note, notes
-from tests.worker.test_transactions import failures
+from tests.worker.test_transactions import Note, failures
 
 pytestmark = pytest.mark.slow
 
@@ -218,3 +218,44 @@ def test_a_teardown_that_only_closes_a_lost_connection_repeats_nothing(shop, cap
     shop.run(job, "ann")
     assert (mails, shop.db.incidents()) == (["ann"], [])
     assert "A teardown_appcontext function failed" in caplog.text
+
+
+@on_sqlite
+@pytest.mark.parametrize("failing", ["before", "flush", "commit", "after"])
+def test_a_teardown_that_cleans_up_after_its_error_fails_the_call_unless_it_has_committed(
+    shop, failing
+):
+    calls = []
+
+    @shop.landed.job(atomic=False, backoff=0, retries=1)
+    def job(name: str) -> None:
+        calls.append(name)
+        flask.g.failing = failing if len(calls) == 1 else None
+        if failing in ("before", "after"):
+            shop.session.add(row := Note())
+            row.text = name
+        else:
+            shop.write(name)
+
+    def fail_at(step):
+        if flask.g.get("failing") == step:
+            raise ValueError(step)
+
+    def teardown(_error):
+        session = shop.session()
+        event.listen(session, "before_flush", lambda *_: fail_at("flush"))
+        event.listen(session, "before_commit", lambda _: fail_at("commit"))
+        if flask.g.get("failing") == "flush":
+            session.add(Note())
+        try:
+            fail_at("before")
+            session.flush()
+            session.commit()
+            fail_at("after")
+        except ValueError as e:
+            raise RuntimeError from e
+        finally:
+            shop.session.remove()
+
+    assert shop.run(job, "ann", teardown=teardown) == ["ann"]
+    assert len(calls) == (1 if failing == "after" else 2)
