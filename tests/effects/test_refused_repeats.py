@@ -219,7 +219,7 @@ async def test_a_bare_status_needs_a_record_of_the_first_request(app_db, react, 
     async with shop:
         shop.enqueue(effect, 7)
         await shop.work()
-        app_db.transact(lambda conn: conn.execute(update(attempts).values(response_digest=None)))
+        app_db.transact(lambda conn: conn.execute(update(attempts).values(request_digest=None)))
         await shop.retry()
     assert (len(shop.requested), outcomes(shop)) == (2, expected)
 

@@ -271,6 +271,7 @@ def test_an_alert_is_retried_for_a_failing_sink_without_duplicates_for_a_healthy
         landed.on_incident(fail_twice)
         loop = loop_of(landed, "alert")
         raise_alert(made)
+        app_db.age_alerts()
         for _ in range(4):
             make_due(made)
             once(loop)

@@ -14,12 +14,12 @@ from pathlib import Path
 from typing import Any, TypeVar
 
 import pytest
-from sqlalchemy import Connection, Engine, FromClause, Select, func, select, update
+from sqlalchemy import Connection, Engine, FromClause, Select, case, func, select, update
 
 from landed.db.connection import AppConnection, AppContext
 from landed.db.engines import close_engine, open_engine
 from landed.db.migrations import prepare_database
-from landed.db.tables import alerts, tasks
+from landed.db.tables import alerts, incidents, page_groups, tasks
 from landed.ops.monitoring import invariants
 from landed.ops.triage.incidents import IncidentList
 from tests.support import postgres
@@ -98,14 +98,19 @@ class AppDb:
         self.transact(lambda conn: conn.execute(due))
 
     def age_alerts(self, seconds: int = 60) -> None:
-        """Let time pass for the waiting alerts, and for the hourly limit of their groups."""
-        us = seconds * 1_000_000
-        times = {name: tasks.c[name] - us for name in ("created_at", "not_before", "ready_at")}
-        for change in (
-            update(tasks).where(tasks.c.kind == "alert").values(times),
-            update(alerts).values(first_at=alerts.c.first_at - us),
-        ):
-            self.transact(lambda conn, change=change: conn.execute(change))
+        """Let time pass for the incidents, their alerts, and the hourly limit of their groups."""
+
+        def age(table, *names):
+            earlier = {name: table.c[name] - seconds * 1_000_000 for name in names}
+            return update(table).values({n: case((t < 0, 0), else_=t) for n, t in earlier.items()})
+
+        changes = (
+            age(tasks, "created_at", "not_before", "ready_at").where(tasks.c.kind == "alert"),
+            age(incidents, "opened_at"),
+            age(page_groups, "locked_at", "quiet_until", "covered_until"),
+            age(alerts, "raised_at", "requested_at", "unpaged_since"),
+        )
+        self.transact(lambda conn: [conn.execute(change) for change in changes])
 
     def incidents(self) -> list[dict[str, Any]]:
         """Return the dashboard's first page of incidents, without starting an application."""

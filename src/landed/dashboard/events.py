@@ -262,8 +262,8 @@ def _load_states(db: AppConnection, rows: Sequence[Row[Any]]) -> Mapping[UUID, _
     timelines = load_timelines(db, state_by_id)
     for id, timeline in timelines.items():
         state_by_id[id].lines += timeline.lines
-    errors = {
-        row.task_id: row.error
+    last_attempts = {
+        row.task_id: row
         for row in conn.execute(
             select(attempts)
             .where(attempts.c.task_id.in_(state_by_id))
@@ -272,21 +272,21 @@ def _load_states(db: AppConnection, rows: Sequence[Row[Any]]) -> Mapping[UUID, _
     }
     for effect in sorted(views(conn, list(state_by_id)), key=lambda effect: effect.created_at):
         id = effect.effect_id
-        _add_effect_state(state_by_id[id], effect, timelines[id].subject, errors.get(id))
+        _add_effect_state(state_by_id[id], effect, timelines[id].subject, last_attempts.get(id))
     return progress
 
 
 def _add_task_state(progress: _EventState, row: Row[Any]) -> None:
     if row.state == "done":
         progress.handled.append(display_name(row.function))
-    elif row.attempts or row.state == "parked":
+    elif row.attempts or row.lost_workers or row.state == "parked":
         progress.fail(row.last_error, row.error_location)
     else:
         progress.is_waiting = True
 
 
 def _add_effect_state(
-    progress: _EventState, effect: EffectView, about: str, error: str | None
+    progress: _EventState, effect: EffectView, about: str, attempt: Row[Any] | None
 ) -> None:
     progress.about = progress.about or about
     if effect.state in TERMINAL:
@@ -296,9 +296,8 @@ def _add_effect_state(
             progress.lines.append(
                 TimelineEntry(effect.finished_at, "The effect returned a result", result)
             )
-    elif error:
-        text, _, where = error.partition(", at ")
-        progress.fail(text, where or None)
+    elif attempt is not None and attempt.error:
+        progress.fail(attempt.error, attempt.error_location)
     elif effect.not_before is None:
         progress.is_waiting = True
 

@@ -63,8 +63,7 @@ class Promotion(Struct, frozen=True, kw_only=True):
 
 def read_announcement(conn: Connection) -> Announcement | None:
     """Return the announcement whose pause no process has ended yet. It may have expired."""
-    # A database that 0.2.0 migrated can still have an announcement whose pause 0.1.0 ended.
-    stored = conn.scalar(select(meta.c.value).where(meta.c.name == _ANNOUNCEMENT, _IS_PAUSED))
+    stored = key_values.read(conn, _ANNOUNCEMENT)
     return msgspec.json.decode(stored, type=Announcement) if stored else None
 
 

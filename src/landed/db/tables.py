@@ -59,6 +59,7 @@ __all__ = [
     "metadata",
     "order_changes",
     "order_heads",
+    "page_groups",
     "projection_cursors",
     "projection_versions",
     "quarantine",
@@ -106,9 +107,13 @@ receipts: Final = Table(
     string("tenant", nullable=True),
     time("finished_at", nullable=True),
     number("erased_level", default=0),
-    # Last, because SQLite reads a row from its start up to the column that it needs.
+    # After the columns that lists need, because SQLite reads a row from its start.
     payload_text("headers", nullable=True),
     payload("body"),
+    # It differs from an earlier event with its id. Its identity_digest then also covers its payload.
+    Column("is_conflict", Boolean, nullable=False, server_default=false()),
+    # What handlers get after event_id and a tilde. See inbox/handled_ids.py.
+    string("id_suffix", nullable=True),
     UniqueConstraint("identity_digest", name=PREFIX + "receipts_identity"),
     CheckConstraint(
         "disposition IN ('accepted','ignored','quarantined','released','rejected')",
@@ -173,6 +178,8 @@ quarantine: Final = Table(
     string("decided_by", nullable=True),
     time("decided_at", nullable=True),
     string("decision_reason", nullable=True),
+    # The paths in which a conflict differs from the first event with its id, as they are shown.
+    payload_text("differing_fields", nullable=True),
     CheckConstraint(
         "decision IN ('open','released','rejected')", name=PREFIX + "quarantine_decision"
     ),
@@ -264,7 +271,10 @@ def _task_columns() -> list[Column[Any]]:
         time("not_before", nullable=True),
         # The delay with which a job was enqueued. Rescheduling changes only not_before.
         number("delay_us", nullable=True),
+        # The failed attempts that have used up a retry. An operator's retry resets it.
         number("attempts", default=0),
+        # The leases that ended with their worker, whether or not the function had started. They use no retry.
+        number("lost_workers", default=0),
         number("order_seq", nullable=True),
         # The event or effect that the task receives, or the event whose handler published it.
         uuid("cause_id", nullable=True),
@@ -298,7 +308,13 @@ tasks: Final = Table(
     time("ready_at", nullable=True),
     # The earliest time at which the work that enqueued a job could have made it due.
     time("triggered_at", nullable=True),
+    # The end of the Retry-After of an effect's last response, which Try now does not shorten.
+    time("retry_after_until", nullable=True),
+    # How often it was claimed, and not released before its start.
     number("claims", default=0),
+    # The runs that a database outage, a conflict of transactions or a shutdown has ended. They use no retry.
+    number("interruptions", default=0),
+    # The leases in a row that have expired. A shutdown sets it to -1, because the next claim adds 1.
     number("expired_leases", default=0),
     time("lease_until", nullable=True),
     uuid("lease_token", nullable=True),
@@ -313,10 +329,7 @@ tasks: Final = Table(
     CheckConstraint(f"kind IN ({_TASK_KINDS},'effect','placeholder')", name=PREFIX + "tasks_kind"),
     CheckConstraint("state IN ('queued','parked')", name=PREFIX + "tasks_state"),
 )
-"""All unfinished work. An ``effect`` or ``placeholder`` row only takes a place in a queue, and has no key or state.
-
-An ``effect`` row gives some columns another meaning. See ``effects/store/waits.py``.
-"""
+"""All unfinished work. An ``effect`` or ``placeholder`` row only takes a place in a queue, and has no key or state."""
 Index(
     PREFIX + "tasks_key",
     *tasks.c["kind", "function", "key"],
@@ -455,17 +468,17 @@ effects: Final = Table(
     time("not_after", nullable=True),
     flag("is_absence_final"),
     flag("has_late_success"),
+    # There is proof that it was executed, although it has ended in another state than confirmed.
     flag("is_contradicted"),
     flag("is_cancel_requested"),
     # An incident has promised that the effect is not sent again until an operator decides.
     flag("awaits_operator"),
     payload("result"),
-    blob("result_digest", nullable=True),
-    string("api_ref", nullable=True),
     # The HTTP status of the response that ended the effect.
     number("status_code", nullable=True),
     number("lookup_count", default=0),
-    number("retry_budget_start", default=0),
+    # The attempts that use no retry: deferred ones, 429s, those before an operator's retry, and one per Try now.
+    number("uncounted_attempts", default=0),
     uuid("supersedes", nullable=True),
     uuid("superseded_by", nullable=True),
     string("traceparent", nullable=True),
@@ -566,9 +579,16 @@ attempts: Final = Table(
     string("worker"),
     string("outcome", nullable=True),
     payload_text("request", nullable=True),
+    # A keyed hash of the whole write, if its outcome is unknown.
+    blob("request_digest", nullable=True),
+    # The status of HTTP, or the reply code of SMTP.
     string("response_code", nullable=True),
     blob("response_digest", nullable=True),
+    # The provider's or the application's name for a rejection, or else the class of its exception.
+    string("error_code", nullable=True),
     payload_text("error", nullable=True),
+    # The application's last line in the traceback of an effect's function, such as "shop.py:31".
+    string("error_location", nullable=True),
     payload_text("traceback", nullable=True),
     string("late_outcome", nullable=True),
     time("late_at", nullable=True),
@@ -690,14 +710,36 @@ Index(
 alerts: Final = Table(
     PREFIX + "alerts",
     metadata,
-    Column("dedupe_key", Text, primary_key=True),
-    string("severity"),
-    time("first_at"),
-    time("last_at"),
-    number("count"),
+    Column("group_id", Text, primary_key=True),
+    # The incident's id.
+    Column("cause", Text, primary_key=True),
+    # When the incident last needed a person anew, or 0 if work has only joined it.
+    number("raised_at", default=0),
+    # When it last got work.
+    number("requested_at", default=0),
+    # When the oldest of that work opened that no page had covered.
+    number("unpaged_since", default=0),
+    # Only an operator can resolve it.
+    Column("is_urgent", Boolean, nullable=False, server_default=false()),
 )
-"""The groups of incidents, and their pages. See ``worker/store/alerts.py``."""
-Index(PREFIX + "alerts_oldest", alerts.c.last_at)
+"""Each incident's request for a page. See ``worker/store/alerts.py``."""
+
+page_groups: Final = Table(
+    PREFIX + "page_groups",
+    metadata,
+    Column("group_id", Text, primary_key=True),
+    # It grows with each lock, whatever the clock does, and so orders the group's alerts and pages.
+    time("locked_at"),
+    # When it may page again.
+    number("quiet_until", default=0),
+    # The start of the latest page that a hook has accepted. That page covers all earlier alerts.
+    number("covered_until", default=0),
+    # The latest page, and the hooks that have accepted it, one on each line.
+    number("page_id", default=0),
+    string("accepted_by", default=""),
+)
+"""The groups of incidents that share their pages."""
+Index(PREFIX + "page_groups_oldest", page_groups.c.locked_at)
 
 audit_log: Final = Table(
     PREFIX + "audit_log",
@@ -758,7 +800,7 @@ workers: Final = Table(
     time("seen_at"),
     string("queues"),
 )
-"""The heartbeat of each running worker. It is only displayed, and no decision depends on it."""
+"""The heartbeat of each running worker. It is displayed, and keeps a migration that needs a stop from starting."""
 
 
 queues: Final = Table(

@@ -55,12 +55,13 @@ class UpgradeTables(Operation):  # type: ignore[misc]
 
     def __init__(self, version: int) -> None:
         self.version = version
+        self.reversible = version != scripts.STOP_VERSION  # the only way back is a backup
 
     def state_forwards(self, app_label: str, state: Any) -> None:
         """Change no state, because the tables have no models."""
 
     def database_forwards(self, app_label: str, editor: Any, *_: object) -> None:
-        """Upgrade the tables beside traffic, or only collect the SQL."""
+        """Upgrade the tables, or only collect the SQL."""
         wrapper = editor.connection
         if wrapper.vendor not in VENDORS or not router.allow_migrate(wrapper.alias, app_label):
             return

@@ -392,14 +392,28 @@ def apply_limits(
 
 
 def format_error(error: BaseException) -> str:
-    """Format an error and its location in the application's code. Only a URL's host is shown."""
+    """Format an error and its location in the application's code."""
+    return add_location(summarize_error(error), locate_error(error))
+
+
+def summarize_error(error: BaseException) -> str:
+    """Return an error's type and the start of its message. Only a URL's host is shown."""
+    return prepare_error(error)[:300]
+
+
+def add_location(text: str, location: str | None) -> str:
+    """Return an error's text, followed by its location if that is known."""
+    return f"{text}, at {location}" if location else text
+
+
+def locate_error(error: BaseException) -> str | None:
+    """Return the application's last line in an error's traceback, such as ``shop.py:31``."""
     frames = [
         frame
         for frame in traceback.extract_tb(error.__traceback__)
         if "site-packages" not in frame.filename and not frame.filename.startswith(_LIBRARY_FOLDERS)
     ]
-    place = f", at {Path(frames[-1].filename).name}:{frames[-1].lineno}" if frames else ""
-    return prepare_error(error)[:300] + place
+    return f"{Path(frames[-1].filename).name}:{frames[-1].lineno}" if frames else None
 
 
 def _adjust_contract(overrides: Contract) -> Contract:

@@ -119,6 +119,7 @@ class QuarantineReason(StrEnum):
     SCHEMA_INVALID = "schema_invalid"
     AMBIGUOUS_JSON = "ambiguous_json"
     POLICY_HOLD = "policy_hold"
+    CONFLICT = "conflict"
 
 
 class AcceptedEvent(NamedTuple):
@@ -138,6 +139,7 @@ class QuarantinedEvent(NamedTuple):
 
     reason: QuarantineReason
     detail: str
+    differing_fields: str | None = None
 
 
 Disposition = AcceptedEvent | IgnoredEvent | QuarantinedEvent

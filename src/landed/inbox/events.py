@@ -33,11 +33,6 @@ class IdentityRule(StrEnum):
 
     Identical events count as duplicates.
     """
-    SUFFIXED = "suffixed"
-    """The sender's id and a suffix, because handlers already got another event with that id.
-
-    Only a stored event has this rule. See ``handled_ids.py``.
-    """
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

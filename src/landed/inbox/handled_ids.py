@@ -10,13 +10,12 @@ import re
 from typing import Final
 from uuid import UUID
 
-from sqlalchemy import ColumnElement, and_, exists, func, select, update
+from sqlalchemy import ColumnElement, and_, exists, select, update
 
 from landed.db import markers
 from landed.db.connection import AppConnection
 from landed.db.tables import receipts
 from landed.inbox.classification import QuarantineReason
-from landed.inbox.events import IdentityRule
 
 NAMES: Final = receipts.c["source", "event_source", "event_id", "tenant"]
 """The columns that the events under one id share."""
@@ -39,12 +38,14 @@ def first_identity(db: AppConnection, *names: str | None) -> bytes:
 def assign_id(db: AppConnection, receipt_id: UUID) -> None:
     """Decide the id of a quarantined or ignored event that is about to reach handlers."""
     is_own = receipts.c.receipt_id == receipt_id
-    names = db.conn.execute(select(*NAMES).where(is_own)).one()
+    own_identity, *names = db.conn.execute(
+        select(receipts.c.identity_digest, *NAMES).where(is_own)
+    ).one()
     identity = first_identity(db, *names)
     has_names = and_(*(column == name for column, name in zip(NAMES, names, strict=True)))
     others = exists().where(~is_own, _HAS_REACHED_HANDLERS)
     # The marker serializes the decisions under one id, and outlasts retention and erasure. An event that
-    # was accepted on arrival, or that 0.3.0 has released, has none.
+    # was accepted on arrival has none.
     if (
         not markers.add(db, markers.digest_of("handled id", identity.hex()))
         or db.conn.scalar(
@@ -52,21 +53,18 @@ def assign_id(db: AppConnection, receipt_id: UUID) -> None:
         )
         or ((deleted := markers.find(db.conn, identity)) and deleted.state in _HANDLED)
     ):
-        db.conn.execute(
-            update(receipts).where(is_own).values(identity_rule=IdentityRule.SUFFIXED.value)
-        )
+        suffix = own_identity[:_SUFFIX_BYTES].hex()
+        db.conn.execute(update(receipts).where(is_own).values(id_suffix=suffix))
 
 
-def format_id(event_id: str, identity_rule: str, identity: bytes) -> str:
+def format_id(event_id: str, suffix: str | None) -> str:
     """Return the ``event.id`` of a stored event."""
-    is_suffixed = event_id and identity_rule == IdentityRule.SUFFIXED  # an erased id is NULL
-    return f"{event_id}~{identity[:_SUFFIX_BYTES].hex()}" if is_suffixed else event_id
+    return f"{event_id}~{suffix}" if event_id and suffix else event_id  # an erased id is NULL
 
 
 def has_id(text: str) -> ColumnElement[bool]:
     """Return the condition that ``text`` is an event's id, for its sender or for its handlers."""
     condition = receipts.c.event_id == text
     if match := _SUFFIXED_ID.fullmatch(text):
-        suffix = func.substr(receipts.c.identity_digest, 1, _SUFFIX_BYTES)
-        condition |= (receipts.c.event_id == match[1]) & (suffix == bytes.fromhex(match[2]))
+        condition |= (receipts.c.event_id == match[1]) & (receipts.c.id_suffix == match[2])
     return condition

@@ -576,7 +576,9 @@ class Activity:
             detail=detail,
             tenant=row.tenant,
             # The stored number counts the failed attempts that were followed by a retry.
-            attempts=row.attempts + (state in ("running", "succeeded", "failed")),
+            attempts=row.attempts
+            + row.lost_workers
+            + (state in ("running", "succeeded", "failed")),
             due_us=_due_time(state, entry),
             actions=actions,
             is_suspect=is_suspect,
@@ -609,7 +611,7 @@ class Activity:
             actions=tuple(verbs[action] for action in allowed_actions if action in verbs),
             is_suspect=is_suspect,
             is_stopped=is_stopped(row, self.now_us),
-            is_contradicted=row.is_contradicted and state != "succeeded",
+            is_contradicted=row.is_contradicted,
         )
 
     def _effect_subject(self, row: EffectView) -> str:
@@ -618,9 +620,7 @@ class Activity:
         return subscriptions.format_key(self._prefixes, row.function, row.effect_key)
 
 
-_TASK_COLUMNS: Final = (
-    "kind function key cause_id type order_key state attempts last_error finished_at tenant"
-)
+_TASK_COLUMNS: Final = "kind function key cause_id type order_key state attempts lost_workers last_error finished_at tenant"
 _TASK_FUNCTIONS: Final = [
     distinct_pairs(tasks, "kind", "function", "key").limit(FUNCTIONS_MAX),
     distinct_pairs(finished_tasks, "kind", "function").limit(FUNCTIONS_MAX),

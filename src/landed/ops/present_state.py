@@ -12,6 +12,7 @@ from sqlalchemy import Connection, RowMapping, select
 
 from landed._internal.process import cached_property
 from landed.db.tables import lineage, tasks
+from landed.effects.api import add_location
 from landed.effects.rules.contracts import Contract
 from landed.effects.rules.states import EffectState
 from landed.effects.store import ordering
@@ -182,7 +183,8 @@ _STEP_TEXT: Final = {
 
 def format_response(attempt: RowMapping) -> str:
     """Return an attempt's status and error."""
-    return " ".join(str(attempt[name]) for name in ("response_code", "error") if attempt[name])
+    error = attempt["error"] and add_location(attempt["error"], attempt["error_location"])
+    return " ".join(filter(None, (attempt["response_code"], attempt["error_code"], error)))
 
 
 def format_utc(at_us: int) -> str:

@@ -27,7 +27,7 @@ async def test_the_log_and_a_projection_each_create_only_their_own_tables(postgr
 
 
 @pytest.mark.parametrize("engine", ["sqlite", "postgres"])
-async def test_the_sharding_settings_of_0_2_0_are_stored_and_ignored(engine, request, tmp_path):
+async def test_stored_sharding_settings_are_ignored(engine, request, tmp_path):
     is_sqlite = engine == "sqlite"
     path = tmp_path / "log.db"
     url = f"sqlite:///{path}" if is_sqlite else request.getfixturevalue("postgres_place").new_log()
@@ -38,7 +38,6 @@ async def test_the_sharding_settings_of_0_2_0_are_stored_and_ignored(engine, req
     with closing(database):
         assert database.execute(query).fetchall() == [(1, "aggregate_id")]
         database.execute(f"UPDATE {table} SET num_shards = 4")
-        for sequence, options in enumerate([{}, {"num_shards": 4}], 1):
-            async with await connect(url, **options) as log:
-                await log.write(Write(A, (part(key(1), sequence), part(key(2), sequence))))
+        async with await connect(url) as log:
+            await log.write(Write(A, (part(key(1), 1), part(key(2), 1))))
         assert database.execute(query).fetchall() == [(4, "aggregate_id")]

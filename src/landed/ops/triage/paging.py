@@ -71,14 +71,18 @@ class _PageSink:
 
     async def send(self, message: OutgoingMessage) -> SendResult:
         alert = msgspec.json.decode(message.data, type=alerts.Alert)
-        start = partial(alerts.start_page, alert=alert, task_key=message.message_id)
-        page = await self._database.transact(start)
+        began_us = await self._database.transact(partial(alerts.begin_examination, alert=alert))
+        members = await self._find_open(alert.group)
+        page = await self._database.transact(
+            lambda db: alerts.start_page(db, alert, message.message_id, began_us, members)
+        )
         if page is None:
             return Delivered({})
         if not self._hooks:
             fields = {name: getattr(alert, name) for name in ("kind", "severity", "owner")}
             fields |= {"cause": page.incident_ids[0], "others": len(page.incident_ids) - 1}
             _LOG.warning("%s %s", alert.kind, msgspec.json.encode(fields).decode())
+            await self._database.transact(partial(alerts.record_accepted, page=page, hook="log"))
             return Delivered({"log": _LOG.name})
         incident = await self._database.read(partial(_describe, page=page))
         if incident is None:
@@ -86,6 +90,18 @@ class _PageSink:
         names = [name for name in self._hooks if name not in page.accepted_by]
         results = await asyncio.gather(*(self._call(name, page, incident) for name in names))
         return next(filter(None, results), Delivered({}))
+
+    async def _find_open(self, group: str) -> list[alerts.Member]:
+        """Remove a group's closed incidents in short transactions, and return the others."""
+        while True:
+            members = await self._database.read(partial(alerts.list_members, group=group))
+            closed = [member.incident_id for member in members if not member.is_open]
+            for start in range(0, len(closed), alerts.REMOVED_MAX):
+                ids = closed[start : start + alerts.REMOVED_MAX]
+                remove = partial(alerts.remove_closed, group=group, incident_ids=ids)
+                await self._database.transact(remove)
+            if not closed or len(members) < alerts.EXAMINED_MAX:
+                return [member for member in members if member.is_open]
 
     async def _call(self, name: str, page: alerts.Page, incident: Json) -> NotDelivered | None:
         try:

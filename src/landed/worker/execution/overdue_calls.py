@@ -74,7 +74,7 @@ class OverdueCalls:
             thread,
             batch[0].row.tenant,
             native_id=invocation.native_id,
-            is_first_attempt=not batch[0].row.attempts,
+            is_first_attempt=not batch[0].row.failed_runs,
             engines=own_engines + self._resources.list_engines(),
         )
         if batch[0].is_atomic:  # any other function can still succeed

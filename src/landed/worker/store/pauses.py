@@ -19,7 +19,7 @@ _PREFIXES: Final = {
     "api": "effect:",
     "source": "source:",
     "outbox": "publish:",
-    "projection": "function:projection:",  # as 0.2.0 stores and parses it
+    "projection": "function:projection:",
 }
 """The scope of an API or an outbox is the name of its queue."""
 KINDS: Final = tuple(_PREFIXES)

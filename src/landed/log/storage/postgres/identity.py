@@ -58,7 +58,7 @@ SELECT left(pg_walfile_name(pg_current_wal_insert_lsn()), 8), 'landed.landed_log
 _STORED: Final = text(
     "SELECT log_id, restore_epoch, cluster, table_oid, timeline, shift FROM landed.landed_log"
 )
-# Release 0.2.0 rejects a log without its default sharding settings.
+# Nothing reads the last two columns, but the table requires them.
 _INSERT: Final = text("""
 INSERT INTO landed.landed_log
   (log_id, restore_epoch, cluster, table_oid, timeline, shift, num_shards, routing_rule)
