@@ -7,6 +7,7 @@ import base64
 import hashlib
 from collections.abc import Iterator
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import httpx
@@ -494,3 +495,33 @@ def test_exporting_the_payload_hashing_key_removes_it_from_the_database_and_star
     start(app_db)
     assert run(["admin", "digest-key", *place, "--export"]) == 0
     assert "not in this database" in capsys.readouterr().out
+
+
+async def test_the_next_attempt_closes_the_incident_about_a_missing_key_even_if_it_fails(app_db):
+    shop = SampleApp(app_db)
+    shop.responses = lambda _: httpx.Response(429)
+
+    @shop.landed.effect(shop.api, key="{order}", backoff=1000)
+    async def charge(api: Any, order: int) -> Any:
+        return await api.post("/charges")
+
+    @shop.landed.job(backoff=1000)
+    def pack(db: Session, order: int) -> None:
+        raise KeyError(order)
+
+    async def send(message: Any) -> None:
+        raise ConnectionError
+
+    stock = shop.landed.outbox("stock", SimpleNamespace(send=send), backoff=1000)
+    async with shop:
+        shop.enqueue(charge, 1)
+        shop.enqueue(pack, 1)
+        with shop.sessions.begin() as db:
+            stock.publish(db, "changed", {})
+        await shop.work()
+        set_keys(TWO)
+        await shop.retry()
+        assert sum(one["count"] for one in await shop.incidents() if one["kind"] == "no_key") == 3
+        set_keys(ONE)
+        await shop.retry()
+        assert await shop.incidents() == []

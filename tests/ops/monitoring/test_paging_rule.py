@@ -7,12 +7,14 @@ import asyncio
 import math
 import random
 from collections import Counter, defaultdict
-from contextlib import asynccontextmanager
+from contextlib import ExitStack, asynccontextmanager
 from dataclasses import dataclass, field
 from itertools import count
+from types import SimpleNamespace
 
 import httpx
 import pytest
+from sqlalchemy import Engine, event
 from sqlalchemy.orm import Session
 
 from landed import Api
@@ -31,31 +33,34 @@ def group_of(incident: dict) -> tuple[str, str]:
 
 @dataclass
 class Group:
-    sizes: dict[str, int] = field(default_factory=dict)
-    """The open incidents, oldest first."""
+    work: dict[str, list[float]] = field(default_factory=dict)
+    """For each open incident, oldest first: when each item's page is due, or infinity if one has covered it."""
     paged_at: float = -math.inf
-    allowed_at: float = math.inf
-    required_at: float = math.inf
 
     def observe(self, sizes: dict[str, int], now: float) -> None:
-        for id, size in sizes.items():
-            if size > self.sizes.get(id, 0):
-                due = now + (4 * HOUR if id in self.sizes else MINUTE)
-                self.allowed_at = min(self.allowed_at, due)
-                self.required_at = min(self.required_at, due)
-        self.sizes = {id: sizes[id] for id in self.sizes | sizes if id in sizes}
-        if not sizes:
-            self.required_at = math.inf
+        """An incident that shrinks has lost its newest items."""
+        self.work = {
+            id: self.work.get(id, [])[: sizes[id]] for id in self.work | sizes if id in sizes
+        }
+        for id, items in self.work.items():
+            is_paged = math.inf in items
+            due = max(now + MINUTE, self.paged_at + 4 * HOUR if is_paged else 0)
+            items.extend([due] * (sizes[id] - len(items)))
+
+    @property
+    def due_at(self) -> float:
+        return max(min(map(min, self.work.values()), default=math.inf), self.paged_at + HOUR)
 
     def check_page(self, page: dict, now: float) -> None:
-        assert now + PRECISION_S >= self.paged_at + HOUR, "two pages within an hour"
-        assert now + PRECISION_S >= self.allowed_at, "a page came early, or without new work"
-        *others, newest = self.sizes.items()
-        assert (page["id"], page["count"], page["others"]) == (*newest, len(others))
-        self.paged_at, self.allowed_at, self.required_at = now, math.inf, math.inf
+        assert now + PRECISION_S >= self.due_at, "a page came early, or without open and new work"
+        *_, newest = (id for id, items in self.work.items() if min(items) < math.inf)
+        expected = newest, len(self.work[newest]), len(self.work) - 1
+        assert (page["id"], page["count"], page["others"]) == expected
+        self.paged_at = now
+        self.work = {id: [math.inf] * len(items) for id, items in self.work.items()}
 
     def check_silence(self, now: float) -> None:
-        assert now - PRECISION_S < max(self.required_at, self.paged_at + HOUR), "a page is missing"
+        assert now - PRECISION_S < self.due_at, "a page is missing"
 
 
 class Shop:
@@ -66,6 +71,7 @@ class Shop:
         self.landed = landed = self.app.landed
         self.pages: list[dict] = []
         self.numbers = count()
+        self.failed: list[tuple] = []
         landed.on_incident(self.pages.append)
 
         def call(api, n: int, status: int):
@@ -90,11 +96,19 @@ class Shop:
         engine.dispose()
 
     async def fail(self, function, status: int = 404) -> None:
-        self.app.enqueue(function, next(self.numbers), status)
+        self.app.enqueue(function, number := next(self.numbers), status)
+        self.failed.append((function, number))
         try:
             await self.harness.settle()
         except KeyError:
             await self.harness.settle()
+
+    def cancel_newest(self) -> None:
+        """Withdraw the work that has failed last, which may leave its incident open."""
+        if self.failed:
+            function, number = self.failed.pop()
+            with self.app.sessions.begin() as db:
+                function.cancel(db, number)
 
     async def close(self, incident: dict) -> None:
         option = incident["actions"][-1]
@@ -124,15 +138,17 @@ async def test_each_group_pages_as_early_as_the_rule_requires_and_no_more_often(
     has_broken_hook = seed % 2
     if has_broken_hook:
         shop.landed.on_incident(lambda _: 1 / 0)
-    functions = [shop.effects[0], *shop.effects[:2], rng.choice([shop.effects[2], *shop.jobs])]
+    functions = [shop.effects[0], *shop.effects[:2], shop.effects[2], rng.choice(shop.jobs)]
     paged: Counter[tuple[str, str]] = Counter()
     incidents: list[dict] = []
     async with shop.running():
         for _ in range(130):
-            step = rng.choices(["fail", "close", "wait"], [4, 2, 5])[0]
+            step = rng.choices(["fail", "close", "cancel", "wait"], [5, 1, 2, 5])[0]
             await shop.harness.settle(after=rng.choice(WAITS_S) if step == "wait" else 1)
             if step == "fail":
                 await shop.fail(rng.choice(functions), rng.choice([404, 404, 404, 400, 504]))
+            elif step == "cancel":
+                shop.cancel_newest()
             elif step == "close" and incidents:
                 await shop.close(rng.choice(incidents))
             now, incidents = shop.harness.now.timestamp(), await shop.app.incidents()
@@ -218,3 +234,39 @@ async def test_retries_that_stop_are_paged_although_a_newer_incident_is_still_tr
         shop.app.enqueue(payout, 2, 0)
         await shop.deliver(after=1800)
     assert [(page["status_code"], page["others"]) for page in shop.pages[1:]] == [(400, 1)]
+
+
+@pytest.mark.slow
+async def test_the_statements_under_a_groups_lock_do_not_grow_with_the_group(app_db):
+    """Every undelivered message is an incident of its own, and an outbox is one group."""
+    app, pages = SampleApp(app_db), []
+    app.landed.on_incident(pages.append)
+    stock = app.landed.outbox("stock", SimpleNamespace(send=lambda _: 1 / 0), retries=0)
+    locking: dict[object, list[str]] = {}
+    seen: list[str] = []
+
+    def record(conn, _cursor, statement, parameters, *_) -> None:
+        if "landed_page_groups" in statement and "ON CONFLICT" in statement:
+            locking[conn] = seen
+        elif "landed_alerts" in statement and conn in locking:
+            seen.append(statement)
+
+    async with app:
+        with app.sessions.begin() as db:
+            for number in range(30):
+                stock.publish(db, "changed", {"number": number})
+        await app.work()
+        for incident in (await app.incidents())[:5]:
+            assert await app.resolve(incident, "discard") == 200
+        listeners = {
+            "before_cursor_execute": record,
+            "commit": lambda conn: locking.pop(conn, None),
+        }
+        with ExitStack() as stack:
+            for name, listener in listeners.items():
+                event.listen(Engine, name, listener)
+                stack.callback(event.remove, Engine, name, listener)
+            await app.deliver_pages()
+    assert [page["others"] for page in pages] == [24]
+    assert [one for one in seen if "cause IN" not in one and not one.startswith("INSERT")] == []
+    assert len(seen) == 2

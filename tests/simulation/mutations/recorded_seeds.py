@@ -128,6 +128,7 @@ SEEDS: Final[dict[str, int]] = {
     "unknown-is-not-sent": 5,
     "unknown-not-reported": 5,
     "unknown-write-is-superseded": 359,
+    "unlisted-transition": 0,
     "unsupported-is-ignored": 61,
     "vague-status-is-proof": 59,
     "version-checked-after-sequence": 8,

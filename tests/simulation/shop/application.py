@@ -35,7 +35,7 @@ from landed import (
     Tenants,
     Tombstoned,
 )
-from landed.effects import Contract, Fence
+from landed.effects import Contract, Fence, StatusMap
 from tests.simulation.shop import conflicts, schedules
 from tests.simulation.shop.history import History, Work
 from tests.simulation.shop.machine import Machine
@@ -512,7 +512,9 @@ class Shop:
         options = dict(options)
         if "idempotency_ttl" in options:
             options["idempotency_ttl"] = timedelta(seconds=options["idempotency_ttl"])
-        if "contract" in options:
+        if options.get("contract") == "accepts":
+            options["contract"] = Contract(statuses=StatusMap(accepted=(202,)))
+        elif "contract" in options:
             options["contract"] = Contract(fence=Fence(is_key_consulted_first=name[:4] == "bank"))
         if name in REPLAYING:
             options["contract"] = Contract(stores_errors="after_execution_began")
@@ -579,7 +581,7 @@ class Shop:
                 raise Rejected("sold_out")
             if tests_errors or function.reads_body == "predicate":
                 response.raise_for_status()
-            if response.is_success:
+            if response.is_success and response.status_code != 202:
                 self._history.record_stored("returned", work, host=self._machine.host.name)
             return response
 

@@ -111,7 +111,8 @@ class Postgres:
             self._connection.pgconn.exec_(b"SELECT nextval('public.clock')")
 
     def query(self, statement: str) -> list[Any]:
-        return self._connection.execute(statement).fetchall()
+        cursor = self._connection.execute(statement)
+        return cursor.fetchall() if cursor.description else []
 
     def _tables(self) -> list[str]:
         found = self.query(

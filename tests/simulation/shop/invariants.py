@@ -10,7 +10,7 @@ from itertools import combinations, pairwise, product
 from math import inf
 from typing import Any, Final
 
-from tests.simulation.shop import conflicts, impatience, schedules
+from tests.simulation.shop import conflicts, impatience, schedules, transitions
 from tests.simulation.shop.deployment import Deployment
 from tests.simulation.shop.history import Fact, Work
 from tests.simulation.shop.scenario import Order
@@ -50,7 +50,7 @@ INVARIANTS: Final = {
     "work_ends_or_has_an_incident": "All work ends for a reason, has an incident, or waits for one",
     "default_retries_outlast_an_outage": "With default retries, work recovers without an operator",
     "healthy_work_is_not_delayed": "One item's failure or delay does not hold up unrelated work",
-    "crashes_are_bounded": "A task that kills its worker uses up its retries",
+    "crashes_are_bounded": "A task that keeps killing its worker is parked",
     "waiting_costs_nothing": "Work that waits for an operator causes no writes",
     "incident_is_true": "What an incident says is true",
     "offered_action_works": "Every action that the dashboard offers works",
@@ -59,6 +59,7 @@ INVARIANTS: Final = {
     "erased_text_is_gone": "After an erasure, no table has its key, or its event's data",
     "safe_deploy_starts": "A deploy that repeats and strands nothing starts",
     "doctor_predicts_startup": "`landed doctor` rejects exactly the releases that do not start",
+    "transition_is_listed": "An effect changes its state only by a row of the table of transitions",
     "stored_records_are_consistent": "`landed.testing.invariants` finds nothing",
     "no_internal_error": "Landed's own code raises no unexpected exception",
 }
@@ -665,6 +666,9 @@ class Oracle:
             for work in works:
                 if not any(fact.number < repair.number for fact in self._find("executed", work)):
                     yield f"{work} was not executed after one action"
+
+    def _transition_is_listed(self) -> Iterator[str]:
+        return transitions.find_unlisted(self._history)
 
     def _crashes_are_bounded(self) -> Iterator[str]:
         for work in self._history.works("called", "job", "handler", "done"):

@@ -182,6 +182,7 @@ class Operator:
     async def operate(self, step: Operate) -> None:
         if step.page == "incidents":
             offers = self._offers(await self.incidents(), is_careless=step.is_careless)
+            offers = [offer for offer in offers if step.action in ("", offer[1]["action"])]
             if offers:
                 await self._resolve(*offers[step.choice % len(offers)], repeats=step.is_repeated)
             return

@@ -18,7 +18,7 @@ from unittest.mock import patch
 
 from landed import ConfigurationError, LandedError
 from landed.testing import invariants as check_records
-from tests.simulation.shop import conflicts, generator
+from tests.simulation.shop import conflicts, generator, transitions
 from tests.simulation.shop import scenario as steps
 from tests.simulation.shop.application import Calls, activate, arguments_of, from_timestamp
 from tests.simulation.shop.databases import Database
@@ -47,6 +47,7 @@ def run(scenario: Scenario, database: Database) -> History:
     """Run a scenario on an empty database, and return its facts and violations."""
     if database.empty is None:
         on_machine(0, database, lambda machine: _create_tables(machine, database))
+        transitions.install(database)
         database.empty = database.back_up()
     database.reset()
     return on_machine(scenario.seed, database, lambda m: Run(m, database, scenario).run())
@@ -122,6 +123,7 @@ class Run:
             finally:
                 await deployment.kill_all()
         history.refresh()
+        transitions.collect(self._database, history)
         if deployment.processes:  # otherwise the first start has failed, which is a violation
             self._oracle.check_history()
         return history
@@ -448,11 +450,15 @@ class Run:
         if self._backup is None:
             return
         fact, backup, app = self._backup
-        await self._deployment.kill_all()
+        if not step.keeps_workers:
+            await self._deployment.kill_all()
         self._history.refresh()
+        transitions.collect(self._database, self._history)
         self._database.restore(backup)
         self._history.lose_since(fact)
         self._history.record("restored")
+        if step.keeps_workers:
+            return
         self._machine.skip(120)
         await self._command("restore", "--reason", "disk failure", "--yes", app=app)
         if step.catches_up and app.sender == "stripe":

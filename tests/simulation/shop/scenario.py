@@ -261,6 +261,8 @@ class Operate(Data):
     """Mark an outcome without checking at the provider, or cancel a whole function instead of one item."""
     is_repeated: bool = False
     """Send the request twice, as after a lost response."""
+    action: str = ""
+    """The only action of an incident to choose from."""
 
 
 @data
@@ -307,6 +309,8 @@ class Restore(Data):
 
     catches_up: bool = False
     """Run ``landed catch-up``. Otherwise the schedule finds Stripe's lost events."""
+    keeps_workers: bool = False
+    """The rows go back under the running processes, as in a failover that nobody has noticed yet. It needs PostgreSQL."""
 
 
 @data

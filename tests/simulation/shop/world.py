@@ -30,6 +30,8 @@ LATE_S: Final = 200
 """The delay of a late request."""
 FINAL_AFTER_S: Final = LATE_S + LOOKUP_LAG_S + 1
 FREEZE_S: Final = 45
+STALL_S: Final = 30
+"""For how long the fault ``stall`` delays a response beyond its timeout."""
 RETRY_AFTER_S: Final = 40
 TRANSIT_S: Final = 0.02
 LONG_TASK_S: Final = 40
@@ -188,7 +190,10 @@ class World:
             self._machine.freeze(FREEZE_S)
         if body["is_long"]:
             await self.take_long(work, LONG_CALL_S, body["timeout_s"])
-        await self.spend_time(body["timeout_s"] + 1 if fault == "slow" else TRANSIT_S)
+        overdue_s = {"slow": 1, "stall": STALL_S}.get(fault)
+        await self.spend_time(body["timeout_s"] + overdue_s if overdue_s else TRANSIT_S)
+        if fault == "accept":
+            status = 202
         if fault == "lose":
             raise httpx.ReadError(fault)
         headers = {"idempotent-replayed": "true"} if is_replay else {}

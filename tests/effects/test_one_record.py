@@ -1,0 +1,109 @@
+"""An effect has one count of retries, and proof of its execution counts whenever it arrives."""
+
+import asyncio
+
+import httpx
+import pytest
+
+from landed import Api, Found, Rejected
+from tests.support.sample_app import SampleApp
+
+both_ways = pytest.mark.parametrize("is_sync", [False, True], ids=["async", "sync"])
+
+
+def create_shop(app_db, statuses, *, is_sync=False, has_keys=False, **options):
+    """Return an application and its effect, whose writes get these statuses in turn."""
+    app = SampleApp(app_db)
+    app.responses = lambda _: httpx.Response(statuses.pop(0), json={})
+    api = Api("acme", "https://acme.example", idempotency_ttl=86_400 if has_keys else None)
+    api.transport = app.api.transport
+
+    def charge_sync(api, order: int):
+        return api.post("/charges")
+
+    async def charge(api, order: int):
+        return await api.post("/charges")
+
+    declare = app.landed.effect(api, name="charge", key="{order}", backoff=1000, **options)
+    return app, declare(charge_sync if is_sync else charge)
+
+
+@both_ways
+@pytest.mark.parametrize("statuses", [[429, 429, 503, 200], [503, 429, 429, 200]], ids=str)
+async def test_a_429_uses_up_no_resend(app_db, statuses, is_sync):
+    app, charge = create_shop(app_db, list(statuses), is_sync=is_sync, has_keys=True, retries=1)
+    async with app:
+        app.enqueue(charge, 1)
+        await app.retry(4)
+        assert (await charge.get(1)).succeeded
+
+
+async def test_an_operators_retry_renews_the_resends_too(app_db):
+    app, charge = create_shop(app_db, [403, 403, 503, 200], has_keys=True, retries=1)
+    async with app:
+        app.enqueue(charge, 1)
+        await app.retry(2)
+        (incident,) = await app.incidents()
+        assert await app.resolve(incident, "retry") == 200
+        await app.retry()
+        assert (await charge.get(1)).succeeded
+
+
+async def test_a_code_of_the_application_is_never_taken_for_landeds_own(app_db):
+    app = SampleApp(app_db)
+
+    @app.landed.effect(app.api, key="{order}", retries=1, backoff=1000)
+    async def charge(api, order: int):
+        await api.post("/charges")
+        raise Rejected("deferred", retryable=True)
+
+    async with app:
+        app.enqueue(charge, 1)
+        await app.retry(3)
+        (incident,) = await app.incidents()
+    assert (len(app.requested), incident["status_code"]) == (2, None)
+    assert incident["error"]["text"] == "refused: deferred"
+
+
+@both_ways
+async def test_marking_as_failed_closes_the_incident_while_the_retries_continue(app_db, is_sync):
+    app, charge = create_shop(app_db, [504, 429, 200], is_sync=is_sync)
+    async with app:
+        app.enqueue(charge, 1)
+        await app.work()
+        (incident,) = await app.incidents()
+        assert await app.resolve(incident, "mark-failed", approver="bob") == 200
+        assert (len(app.requested), await app.incidents()) == (2, [])
+        await app.retry()
+        assert (await charge.get(1)).succeeded
+
+
+@pytest.mark.slow
+async def test_marking_as_failed_skips_an_effect_whose_lookup_is_running(app_db):
+    app = SampleApp(app_db)
+    app.responses = lambda _: httpx.Response(504)
+    is_asked, may_respond, is_back = asyncio.Event(), asyncio.Event(), False
+
+    @app.landed.effect(app.api, key="{order}", backoff=1000)
+    async def charge(api, order: int):
+        return await api.post({}[order])  # a bug opens the incident at once
+
+    @charge.lookup
+    async def find(api, order: int):
+        if not is_back:
+            raise ConnectionError
+        is_asked.set()
+        await may_respond.wait()
+        return Found({})
+
+    async with app:
+        app.enqueue(charge, 1)
+        await app.work()
+        (incident,) = await app.incidents()
+        is_back = True
+        lookup = asyncio.create_task(app.retry())
+        await is_asked.wait()
+        status = await app.resolve(incident, "mark-failed", approver="bob")
+        may_respond.set()
+        await lookup
+        assert (status, (await charge.get(1)).succeeded, await app.incidents()) == (409, True, [])
