@@ -7,6 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime, timedelta
 from decimal import Decimal
 from functools import partial
+from types import FunctionType
 from typing import Any
 
 import pytest
@@ -165,34 +166,33 @@ def look_up(db, name):
     return VALUES[name]
 
 
+def look_up_returning(kind):
+    """Return ``look_up`` as a release with another return annotation defines it."""
+    function = FunctionType(look_up.__code__, globals())
+    function.__annotations__ = {"return": kind}
+    return function
+
+
 @on_sqlite
 @pytest.mark.parametrize(
     ("name", "kind"),
     [("vague", dict), ("entity", object), ("pair", Any), ("huge", str), ("model", "Undefined")],
 )
-def test_a_value_that_a_retry_would_not_receive_unchanged_saves_nothing(
-    shop, monkeypatch, name, kind
-):
-    monkeypatch.setitem(look_up.__annotations__, "return", kind)
+def test_a_value_that_a_retry_would_not_receive_unchanged_saves_nothing(shop, name, kind):
     with pytest.raises(ConfigurationError, match="look_up"):
-        run(shop, look_up, name)
+        run(shop, look_up_returning(kind), name)
     assert shop.notes() == []
 
 
 @on_sqlite
-async def test_a_retry_whose_value_has_an_older_type_or_was_erased_is_not_a_rejection(
-    shop, monkeypatch
-):
-    monkeypatch.setitem(look_up.__annotations__, "return", Receipt)
-    run(shop, look_up, "model")
-    monkeypatch.setitem(
-        look_up.__annotations__, "return", create_model("Receipt", total=(int, ...))
-    )
+async def test_a_retry_whose_value_has_an_older_type_or_was_erased_is_not_a_rejection(shop):
+    run(shop, look_up_returning(Receipt), "model")
+    newer = look_up_returning(create_model("Receipt", total=(int, ...)))
     with pytest.raises(KeyProblem, match="outcome_unknown"):
-        run(shop, look_up, "model")
+        run(shop, newer, "model")
     assert await shop.landed.purge_responses(timedelta(0)) == 1
     with pytest.raises(KeyProblem, match="response_expired"):
-        run(shop, look_up, "model")
+        run(shop, newer, "model")
     assert shop.notes() == ["model"]
 
 

@@ -15,6 +15,7 @@ import time
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from typing import Any, Final
+from weakref import WeakKeyDictionary
 
 import msgspec
 from sqlalchemy import Connection, Engine
@@ -43,6 +44,7 @@ from landed.idempotency.tables import are_tables_known, ensure_tables, remember_
 from landed.worker.definitions.signatures import ArgumentCodec, EncodedArgument
 from landed.worker.transaction.sessions import in_managed_transaction, is_in_managed_transaction
 
+_SIGNATURES: Final[WeakKeyDictionary[Callable[..., Any], inspect.Signature]] = WeakKeyDictionary()
 _FIXES: Final = (
     "landed.run commits the function's writes with its key. Write db.flush() to get ids, and enqueue a "
     "job for what must follow the commit. For code that commits by itself, use @landed.once on the route."
@@ -83,7 +85,7 @@ class KeyedCall:
         self._request = request_of(self._key)
         inner = inspect.unwrap(getattr(function, "func", function))
         self.name = full_name(inner if hasattr(inner, "__qualname__") else type(inner))
-        signature = signature_of(function)
+        signature = _read_signature(function)
         self._codec = _codec_of(self.name, signature.return_annotation, inner)
         if self._request is not None:
             bind_call(self._key, function, None)
@@ -218,6 +220,16 @@ class KeyedCall:
     def _decode(self, response: StoredResponse) -> Any:
         unset = json.loads(dict(response.headers).get(_EXTRA, "null"))
         return self._codec.decode(EncodedArgument(json.loads(response.body), unset))
+
+
+def _read_signature(function: Callable[..., Any]) -> inspect.Signature:
+    if not inspect.isfunction(
+        function
+    ):  # another callable may have no hash, or equal a different one
+        return signature_of(function)
+    if (signature := _SIGNATURES.get(function)) is None:
+        signature = _SIGNATURES[function] = signature_of(function)
+    return signature
 
 
 def _codec_of(name: str, annotation: Any, function: Callable[..., Any]) -> ArgumentCodec:
