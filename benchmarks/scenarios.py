@@ -19,7 +19,16 @@ from uuid import uuid4
 from benchmarks import services
 from benchmarks.apps.stripe_events import sign_checkout
 from benchmarks.bulk import FINISHED_KEY, WAITING_KEY, copy_job
-from benchmarks.harness import WEBHOOK_SECRET, App, Bench, Request, Server, wait_until
+from benchmarks.harness import (
+    HERE,
+    WEBHOOK_SECRET,
+    App,
+    Bench,
+    Deployment,
+    Request,
+    Server,
+    wait_until,
+)
 from benchmarks.report import Row, Sample
 from benchmarks.services import Service, Setup
 
@@ -384,26 +393,61 @@ def effects(bench: Bench) -> Iterator[Row]:
 
 @scenario
 def checkouts(bench: Bench) -> Iterator[Row]:
-    """Checkouts, from the webhook to the email."""
-    sides = {}
-    for library, factory in (("Landed", "with_landed"), ("hand-written", "hand_written")):
+    """Checkouts, from the webhook to the email, on a backlog and one at a time."""
+    bound = "the same commits (lower bound)"
+    servers = {}
+    for name, library, factory in (
+        ("Landed", "Landed", "checkout:with_landed"),
+        ("hand-written", "hand-written", "checkout:hand_written"),
+        (bound, "hand-written", "queued_checkout:queued"),
+    ):
         deployment = bench.deploy(library)
+        if name == bound:
+            deployment.db.execute((HERE / "apps/queued_checkout.sql").read_bytes())
         deployment.start_provider()
-        sides[library] = partial(check_out, deployment.start_server(f"checkout:{factory}")), 300
-    own, by_hand = compare(bench, sides).values()
-    yield Row("Checkouts, from the webhook to the email", own, "hand-written", by_hand)
+        servers[name] = deployment.start_server(factory)
+    for title, run, count in (
+        ("Checkouts, from the webhook to the email", check_out, 300),
+        ("Checkouts, one at a time", check_out_singly, 50),
+    ):
+        sides = {name: (partial(run, server), count) for name, server in servers.items()}
+        samples = compare(bench, sides)
+        own = samples.pop("Landed")
+        for name, other in samples.items():
+            yield Row(title, own, name, other)
 
 
-def check_out(server: Server, count: int) -> Sample:
-    deployment = server.deployment
+def insert_orders(deployment: Deployment, count: int) -> range:
     orders = deployment.new_keys(count)
     deployment.db.execute(
         "INSERT INTO orders SELECT unnest(%s::int[]), 'ann@example.org', 'new'", [list(orders)]
     )
+    return orders
+
+
+def check_out(server: Server, count: int) -> Sample:
+    deployment = server.deployment
+    orders = insert_orders(deployment, count)
     webhooks = sign_webhooks(orders)
     with deployment.meter(count) as meter:
         server.post(webhooks, clients=16)
         deployment.wait_until_finished("email", orders)
+    return meter.sample()
+
+
+def check_out_singly(server: Server, count: int) -> Sample:
+    """Send each webhook to an idle system. The rate counts only the time from a webhook to its email."""
+    deployment = server.deployment
+    orders = insert_orders(deployment, count)
+    busy_s = 0.0
+    with deployment.meter(count) as meter:
+        for order, webhook in zip(orders, sign_webhooks(orders), strict=True):
+            sent = time.monotonic()
+            server.post([webhook], clients=1)
+            busy_s += deployment.wait_for("email", [order])[0] - sent
+            deployment.wait_until_finished("email", [order])
+            time.sleep(0.02)  # until the workers have found their queues empty
+        meter.ended = meter.started + busy_s
     return meter.sample()
 
 
