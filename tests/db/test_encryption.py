@@ -522,6 +522,6 @@ async def test_the_next_attempt_closes_the_incident_about_a_missing_key_even_if_
         set_keys(TWO)
         await shop.retry()
         assert sum(one["count"] for one in await shop.incidents() if one["kind"] == "no_key") == 3
-        set_keys(ONE)
+        set_keys(ONE, TWO)
         await shop.retry()
         assert await shop.incidents() == []

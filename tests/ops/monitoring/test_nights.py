@@ -87,6 +87,12 @@ class Shop(SampleApp):
         self._conn = self._stack.enter_context(engine.connect())
         self._stack.callback(self._conn.begin().rollback)
         self._harness = await self._stack.enter_async_context(harness(self.landed, self._conn))
+        # Housekeeping would take nine tenths of the time, and no night depends on it.
+        self._harness._loops = [
+            loop
+            for loop in self._harness._loops
+            if loop.name.startswith(("handle", "effect", "recon"))
+        ]
         self._began = self._harness.now
         self._pager = self.landed.worker(queues=["alert"], concurrency=1)
         for effect, respond in self._responders.items():
