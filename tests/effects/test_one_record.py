@@ -4,8 +4,10 @@ import asyncio
 
 import httpx
 import pytest
+from sqlalchemy import update
 
 from landed import Api, Found, Rejected
+from tests.support.internals import tasks
 from tests.support.sample_app import SampleApp
 
 both_ways = pytest.mark.parametrize("is_sync", [False, True], ids=["async", "sync"])
@@ -79,14 +81,17 @@ async def test_marking_as_failed_closes_the_incident_while_the_retries_continue(
 
 
 @pytest.mark.slow
-async def test_marking_as_failed_skips_an_effect_whose_lookup_is_running(app_db):
+@pytest.mark.parametrize("has_lost_lease", [False, True])
+@pytest.mark.parametrize("action", ["mark-failed", "retry"])
+async def test_a_running_lookup_prevents_a_second_charge_or_reports_it(
+    app_db, action, has_lost_lease
+):
     app = SampleApp(app_db)
-    app.responses = lambda _: httpx.Response(504)
     is_asked, may_respond, is_back = asyncio.Event(), asyncio.Event(), False
 
     @app.landed.effect(app.api, key="{order}", backoff=1000)
     async def charge(api, order: int):
-        return await api.post({}[order])  # a bug opens the incident at once
+        return await api.post("/charges" if is_back else {}[order])  # a bug opens an incident
 
     @charge.lookup
     async def find(api, order: int):
@@ -103,7 +108,13 @@ async def test_marking_as_failed_skips_an_effect_whose_lookup_is_running(app_db)
         is_back = True
         lookup = asyncio.create_task(app.retry())
         await is_asked.wait()
-        status = await app.resolve(incident, "mark-failed", approver="bob")
+        if has_lost_lease:  # as a frozen worker does
+            app_db.transact(lambda conn: conn.execute(update(tasks).values(lease_until=1)))
+        approval = {"approver": "bob"} if action == "mark-failed" else {}
+        status = await app.resolve(incident, action, **approval)
         may_respond.set()
         await lookup
-        assert (status, (await charge.get(1)).succeeded, await app.incidents()) == (409, True, [])
+        kinds = [one["kind"] for one in await app.incidents()]
+        assert (await charge.get(1)).succeeded
+    expected = (200, 1, ["duplicate"]) if has_lost_lease else (409, 0, [])
+    assert (status, len(app.requested), kinds) == expected

@@ -479,6 +479,8 @@ effects: Final = Table(
     number("lookup_count", default=0),
     # The attempts that use no retry: deferred ones, 429s, those before an operator's retry, and one per Try now.
     number("uncounted_attempts", default=0),
+    # When an operator last chose Try now for it.
+    time("try_now_at", nullable=True),
     uuid("supersedes", nullable=True),
     uuid("superseded_by", nullable=True),
     string("traceparent", nullable=True),

@@ -430,3 +430,44 @@ async def test_volatile_field(shop):
         await shop.until(n + 1)
     await shop.until(180)
     shop.expect_pages((0, 3), at_most=2)
+
+
+@night
+async def test_resend_fails_again(shop):
+    """The operator marks one of two unknown payouts as failed, and its resend is unknown too."""
+    pay = shop.effect(bank(), "pay", 504)
+    await shop.start()
+    shop.later(pay)
+    shop.later(pay)
+    await shop.until(10)
+    (card,) = await shop.cards()
+    (item, _) = (await shop.http("GET", f"/api/incidents/{card['id']}/items")).json()["items"]
+    body = {"action": "mark-failed", "reason": "checked at the provider", "approver": "bob"}
+    body["version"] = item["incident"]["version"]
+    (
+        await shop.http("POST", f"/api/incidents/{item['incident']['id']}", json=body)
+    ).raise_for_status()
+    await shop.until(300)
+    shop.expect_pages((0, 3), (10, 65), at_most=2)
+
+
+@night
+async def test_failed_retry_is_repaired(shop):
+    """The operator retries one of three known jobs. It fails, and the next retry succeeds."""
+
+    @shop.landed.job(key="{n}", retries=0)
+    def provision(db: Session, n: int):
+        if shop.now < 15:
+            raise JobError
+
+    await shop.start()
+    for _ in range(3):
+        shop.later(provision)
+    await shop.until(10)
+    first, *_ = (await shop.http("GET", "/api/activity")).json()["items"]
+    for minute in (20, 300):
+        body = {"action": "retry", "ids": [first["id"]]}
+        (await shop.http("POST", "/api/activity", json=body)).raise_for_status()
+        await shop.until(minute)
+    assert [card["count"] for card in await shop.cards()] == [2]
+    shop.expect_pages((0, 3), at_most=1)

@@ -53,6 +53,8 @@ ALTER TABLE landed.landed_effects DROP COLUMN api_ref;
 
 ALTER TABLE landed.landed_effects DROP COLUMN result_digest;
 
+ALTER TABLE landed.landed_effects ADD COLUMN try_now_at BIGINT;
+
 ALTER TABLE landed.landed_quarantine DISABLE TRIGGER landed_quarantine_immutable;
 
 -- Only a conflict has an identity as short as a marker's.

@@ -39,6 +39,8 @@ ALTER TABLE main.landed_effects DROP COLUMN api_ref;
 
 ALTER TABLE main.landed_effects DROP COLUMN result_digest;
 
+ALTER TABLE main.landed_effects ADD COLUMN try_now_at BIGINT;
+
 PRAGMA writable_schema = OFF;
 
 DROP TRIGGER main.landed_quarantine_immutable;
