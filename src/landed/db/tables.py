@@ -177,7 +177,7 @@ quarantine: Final = Table(
     string("decision", default="open"),
     string("decided_by", nullable=True),
     time("decided_at", nullable=True),
-    string("decision_reason", nullable=True),
+    string("decision_note", nullable=True),
     # The paths in which a conflict differs from the first event with its id, as they are shown.
     payload_text("differing_fields", nullable=True),
     CheckConstraint(
@@ -318,7 +318,8 @@ tasks: Final = Table(
     number("expired_leases", default=0),
     time("lease_until", nullable=True),
     uuid("lease_token", nullable=True),
-    string("lease_owner", nullable=True),
+    # The holder of the lease.
+    string("worker", nullable=True),
     # Set while a function with atomic=False runs. See worker/execution/run_locks.py.
     number("run_lock", nullable=True),
     payload_text("last_error", nullable=True),

@@ -16,7 +16,7 @@ from tests.support import forked, postgres
 from tests.support.broker_peers import Raw, cloudevent, peer_of
 from tests.system.brokers.service import BOUNDARIES
 
-EXPIRE_LEASES = "UPDATE landed.landed_tasks SET lease_until = 0 WHERE lease_owner"
+EXPIRE_LEASES = "UPDATE landed.landed_tasks SET lease_until = 0 WHERE worker"
 KEYS = [f"k{number}" for number in range(12)]
 JSON = {"content-type": "application/json"}
 POISON = [

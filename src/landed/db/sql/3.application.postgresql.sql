@@ -1,6 +1,6 @@
 -- Version 3 gives each fact a column or a kind whose name says it. It is one transaction, and needs all processes
 -- stopped. A forgotten one of 0.3.0 can still store jobs, effects and events, whose rows mean the same. It fails
--- to read an effect, and to open an incident, so it acknowledges no conflict.
+-- to claim a task, to read an effect, to decide on a quarantined event, and to open an incident.
 DO $$
 DECLARE
   running text;
@@ -9,7 +9,7 @@ BEGIN
     SELECT FROM landed.landed_migrations WHERE tables = 'core' AND version = 2 AND applied_at <> current_timestamp
   ) THEN
     RAISE 'Landed''s schema version 3 needs a transaction at READ COMMITTED, because an older snapshot would miss rows. '
-      'Run `landed migrate --database URL` first.';
+      'Run `landed migrate --database URL` first, or pass may_commit=True in Alembic.';
   END IF;
   -- The first check keeps a mistake from stalling the application, and the second one is exact.
   FOR pass IN 1..2 LOOP
@@ -47,6 +47,11 @@ ALTER TABLE landed.landed_attempts ADD COLUMN error_code TEXT;
 
 ALTER TABLE landed.landed_attempts ADD COLUMN error_location TEXT;
 
+-- The next two names stop 0.3.0, which would give handlers a conflict without the suffix of its id.
+ALTER TABLE landed.landed_tasks RENAME COLUMN lease_owner TO worker;
+
+ALTER TABLE landed.landed_quarantine RENAME COLUMN decision_reason TO decision_note;
+
 ALTER TABLE landed.landed_effects RENAME COLUMN retry_budget_start TO uncounted_attempts;
 
 ALTER TABLE landed.landed_effects DROP COLUMN api_ref;
@@ -75,16 +80,21 @@ UPDATE landed.landed_incidents SET kind = 'task_held_back' WHERE kind = 'task_ov
 -- An effect whose retries are exhausted stays parked until an operator retries it. The others have got a 401.
 UPDATE landed.landed_incidents SET kind = 'unauthorized' WHERE kind = 'retries_exhausted' AND cause IN (
   SELECT cause FROM landed.landed_incidents
-  WHERE CASE WHEN kind = 'retries_exhausted' AND state = 'open'
-    THEN (SELECT e.state IN ('retry', 'sending') FROM landed.landed_effects e WHERE e.effect_id = subject_id::uuid) END
+  JOIN landed.landed_effects e ON e.effect_id = CASE WHEN subject_kind = 'effect' THEN subject_id::uuid END
+  WHERE kind = 'retries_exhausted' AND landed_incidents.state = 'open'
+  GROUP BY cause HAVING count(*) = count(*) FILTER (WHERE e.state IN ('retry', 'sending'))
 );
+
+-- With an encrypted description, it stays an incident about a failing task, which has the same actions.
+UPDATE landed.landed_incidents SET kind = 'worker_lost'
+WHERE kind = 'still_failing' AND description LIKE 'handler %: the worker process died while running it';
 
 -- The decision to send an effect again now closes its incident.
 UPDATE landed.landed_incidents SET kind = 'retries_exhausted', state = 'closed', closed_by = coalesce(closed_by, 'the application'),
   closed_at = coalesce(closed_at, (extract(epoch FROM clock_timestamp()) * 1000000)::bigint)
 WHERE kind = 'marked_failed';
 
--- These were executed twice, which their attempts and their incident show.
+-- A second success contradicts nothing. The attempts and the incident of such an effect show it.
 UPDATE landed.landed_effects SET is_contradicted = false WHERE is_contradicted AND state = 'confirmed';
 
 -- SQL cannot read an API's retry_window, so a 429 after it does not count either.
@@ -95,6 +105,11 @@ UPDATE landed.landed_effects SET uncounted_attempts = uncounted_attempts + (
 )
 WHERE state NOT IN ('confirmed','rejected','fenced','cancelled') AND attempt_no > 0;
 
+-- Try now adds a retry, instead of delaying the last attempt by the time that it has saved.
+UPDATE landed.landed_effects SET uncounted_attempts = uncounted_attempts + 1
+WHERE uncounted_attempts < attempt_no
+  AND effect_id IN (SELECT task_id FROM landed.landed_tasks WHERE kind = 'effect' AND (triggered_at IS NOT NULL OR delay_us > 0));
+
 -- If the reason for a wait was not recorded, any response may have had a Retry-After.
 UPDATE landed.landed_tasks SET attempts = 0, type = NULL, triggered_at = NULL, delay_us = NULL, not_before = NULL, retry_after_until = (
   SELECT CASE WHEN landed_tasks.type IS NOT NULL AND landed_tasks.attempts = e.attempt_no THEN landed_tasks.not_before
@@ -104,13 +119,15 @@ UPDATE landed.landed_tasks SET attempts = 0, type = NULL, triggered_at = NULL, d
 )
 WHERE kind = 'effect' AND (claims > 0 OR type IS NOT NULL);
 
-UPDATE landed.landed_attempts SET outcome = 'deferred', response_code = NULL WHERE outcome = 'not_executed' AND response_code = 'deferred';
+UPDATE landed.landed_attempts SET response_code = NULL,
+  outcome = replace(outcome, 'not_executed', 'deferred'), late_outcome = replace(late_outcome, 'not_executed', 'deferred')
+WHERE response_code = 'deferred' AND 'not_executed' IN (outcome, late_outcome);
 
 UPDATE landed.landed_attempts SET error_code = response_code, response_code = NULL WHERE response_code !~ '^[0-9]+$';
 
 -- A late response has replaced the request's digest with its own.
 UPDATE landed.landed_attempts SET request_digest = response_digest, response_digest = NULL
-WHERE outcome IN ('ambiguous', 'in_flight', 'key_conflict') AND coalesce(late_outcome, '') NOT IN ('success', 'rejected');
+WHERE outcome IN ('ambiguous', 'in_flight', 'key_conflict', 'abandoned') AND coalesce(late_outcome, '') NOT IN ('success', 'rejected');
 
 -- An incident's id depends on this line. An encrypted error keeps it, so its incident gets a new id.
 UPDATE landed.landed_attempts
@@ -136,12 +153,12 @@ CREATE TABLE landed.landed_page_groups (
 CREATE INDEX landed_page_groups_oldest ON landed.landed_page_groups (locked_at);
 
 -- The old keys are GROUP, GROUP/incident/ID and GROUP/hook/NAME, where GROUP has 15 characters. A hook's row has
--- the latest page that it accepted, and when. That page began at most 30 s earlier.
+-- the latest page that it accepted, and when. That page began at most 30 s before the first hook accepted it.
 INSERT INTO landed.landed_page_groups (group_id, locked_at, quiet_until, covered_until, page_id, accepted_by)
 SELECT g.dedupe_key, g.last_at + 1, g.first_at, coalesce(max(h.last_at) - 30000000, 0), g.count,
   coalesce(max(CASE WHEN h.count = g.count THEN h.names END), '')
 FROM landed.landed_alerts g LEFT JOIN (
-  SELECT substr(dedupe_key, 1, 15) AS group_id, count, max(last_at) AS last_at, string_agg(substr(dedupe_key, 22) || chr(10), '') AS names
+  SELECT substr(dedupe_key, 1, 15) AS group_id, count, min(last_at) AS last_at, string_agg(substr(dedupe_key, 22) || chr(10), '') AS names
   FROM landed.landed_alerts WHERE substr(dedupe_key, 16, 6) = '/hook/' GROUP BY 1, 2
 ) h ON h.group_id = g.dedupe_key
 WHERE length(g.dedupe_key) = 15 GROUP BY g.dedupe_key, g.last_at, g.first_at, g.count;
@@ -158,9 +175,9 @@ ALTER TABLE landed.landed_alerts
   ADD COLUMN unpaged_since BIGINT DEFAULT 0 NOT NULL,
   ADD COLUMN is_urgent BOOLEAN DEFAULT false NOT NULL;
 
--- The count is 1 if a page has covered an urgent incident, and 2 if none has. Its waiting task has the due time.
+-- The count is 1 if a page has covered an urgent incident, and 2 if none has. It was raised at first_at.
 UPDATE landed.landed_alerts SET group_id = substr(dedupe_key, 1, 15), cause = substr(dedupe_key, 26), is_urgent = count > 0,
-  raised_at = CASE WHEN count <> 1 THEN last_at ELSE 0 END, requested_at = CASE WHEN count <> 1 THEN last_at ELSE 0 END;
+  raised_at = CASE WHEN count <> 1 THEN first_at ELSE 0 END, requested_at = CASE WHEN count <> 1 THEN last_at ELSE 0 END;
 
 ALTER TABLE landed.landed_alerts
   DROP COLUMN dedupe_key, DROP COLUMN severity, DROP COLUMN first_at, DROP COLUMN last_at, DROP COLUMN count,
@@ -322,7 +339,7 @@ BEGIN
   IF ids IS NOT NULL THEN
     FOR claimed IN
       UPDATE landed.landed_tasks q SET
-        lease_owner = owner,
+        worker = owner,
         lease_token = token,
         lease_until = now_us + (requests -> q.queue ->> 'lease_us')::bigint,
         claims = q.claims + 1,

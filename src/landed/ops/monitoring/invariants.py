@@ -253,7 +253,7 @@ def _operator_queries(conn: Connection) -> Iterator[_Query]:
         "the quarantine was resolved without an actor or a reason",
         select(quarantine.c.receipt_id).where(
             quarantine.c.decision != "open",
-            or_(quarantine.c.decided_by.is_(None), quarantine.c.decision_reason.is_(None)),
+            or_(quarantine.c.decided_by.is_(None), quarantine.c.decision_note.is_(None)),
         ),
     )
     subject = "effect/" + uuid_text(conn, reconciliations.c.effect_id)
