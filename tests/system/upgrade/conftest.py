@@ -1,4 +1,4 @@
-"""The wheel of the previous release, and a deployment on each database."""
+"""The wheels of earlier releases, and a deployment on each database."""
 
 import subprocess
 import sys
@@ -11,17 +11,24 @@ from tests.support.sqlite import wal_url
 from tests.system.deployment.servers import Machine
 from tests.system.upgrade.deployment import ROOT, Deployment
 
-OLD_COMMIT = "8b7caa05"  # 0.2.0
-
 
 @pytest.fixture(scope="session")
 def old(tmp_path_factory) -> Path:
-    """Build the previous release's wheel, and return the folder in which it is installed."""
-    folder = tmp_path_factory.mktemp("old")
-    archive = ["git", "archive", "--prefix=landed/", "-o", folder / "landed.tar", OLD_COMMIT]
+    """The folder in which 0.3.0 is installed."""
+    return install_wheel(tmp_path_factory.mktemp("old"), "a86950cf")
+
+
+@pytest.fixture(scope="session")
+def older(tmp_path_factory) -> Path:
+    """The folder in which 0.2.0 is installed."""
+    return install_wheel(tmp_path_factory.mktemp("older"), "8b7caa05")
+
+
+def install_wheel(folder: Path, commit: str) -> Path:
+    archive = ["git", "archive", "--prefix=landed/", "-o", folder / "landed.tar", commit]
     if subprocess.run(archive, cwd=ROOT, check=False, timeout=600).returncode:
         pytest.fail(
-            f"Cannot read commit {OLD_COMMIT}. In a shallow clone, run `git fetch --unshallow`."
+            f"Cannot read commit {commit}. In a shallow clone, run `git fetch --unshallow`."
         )
     pip = [sys.executable, "-m", "pip", "--quiet", "--disable-pip-version-check"]
     subprocess.run(

@@ -23,10 +23,9 @@ COMMANDS = {
     "web": "uvicorn shop:app --port=0",
     "worker": "landed worker shop:app --admin=127.0.0.1:0",
 }
-INJECTED = re.compile(
-    r"Traceback .*\n(?: .*\n)+(RuntimeError: injected|\S+ThreadLimitError: notify)"
-)
-"""The tracebacks of an injected exception, and of an injected hang."""
+PATHS = ("run", "once", "landed/hooks", "command")
+"""The requests of an order."""
+INJECTED = re.compile(r"Traceback .*\n(?: .*\n)+RuntimeError: injected")
 
 
 class Deployment:
@@ -56,20 +55,25 @@ class Deployment:
         self.responses: dict[tuple[str, str, int], str] = {}
         self.executed: list[tuple[str, str, int, str | None]] = []
         self.turns = count()
+        self._keys: set[str] = set()
 
     async def _execute(self, step: str, request: Request) -> JSONResponse:
-        """Respond as a provider that does not deduplicate, so that its records show any repeat."""
+        """Respond as a provider that deduplicates by a call's key or a message's id. Status 0 is no response."""
         body = await request.json()
         data = body.get("data", body)
-        fault = self.machine.folder / f"{step}.{data['customer']}.fault"
+        fault, status = self.machine.folder / f"{step}.{data['customer']}.fault", 200
         with suppress(FileNotFoundError):
-            if data["number"] == 0 and (status := int(fault.read_text())):
-                fault.with_suffix(".met").touch()
-                return JSONResponse({}, status)
-        self.executed.append(
-            (step, data["customer"], data["number"], request.headers.get("x-code"))
-        )
-        return JSONResponse({})
+            status = int(fault.read_text()) if data["number"] == 0 else status
+        key = body.get("id") or request.headers["idempotency-key"]
+        if status in (0, 200) and key not in self._keys:
+            self._keys.add(key)
+            code = request.headers.get("x-code")
+            self.executed.append((step, data["customer"], data["number"], code))
+        if status != 200:
+            fault.with_suffix(".met").touch()
+        if not status:
+            await request.receive()  # until the caller disconnects
+        return JSONResponse({}, status or 500)
 
     def inject(self, step: str, customer: str, status: int = 429) -> Path:
         """Fail a step of a customer's first order, until the returned file is deleted."""
@@ -85,8 +89,8 @@ class Deployment:
         self.processes.append((release, process))
         return process
 
-    def start(self, release: Path, *roles: str) -> None:
-        """Start a release's processes at the same time, and wait until they are ready."""
+    def start(self, release: Path, *roles: str) -> dict[str, Process]:
+        """Start a release's processes at the same time, and return them by role when they are ready."""
         processes = {role: self._start(release, *COMMANDS[role].split()) for role in roles}
         for role, process in processes.items():
             url = f"http://127.0.0.1:{wait_for('a port', process.listening_port)}"
@@ -94,12 +98,11 @@ class Deployment:
             wait_for(probe, lambda probe=probe: self.http.get(probe).is_success)
             if role == "web":
                 self.urls[release] = url
+        return processes
 
     def stop(self, release: Path) -> None:
-        """Send SIGTERM to a release's processes while they still receive requests."""
-        running = [
-            p for code, p in self.processes if code == release and p.popen.returncode is None
-        ]
+        """Send SIGTERM to a release's processes."""
+        running = [p for code, p in self.processes if code == release and p.popen.poll() is None]
         for process in running:
             process.popen.terminate()
         del self.urls[release]
@@ -116,40 +119,43 @@ class Deployment:
     def read_dashboard(self, release: Path, path: str) -> dict:
         return self.http.get(f"{self.urls[release]}/landed/api/{path}").raise_for_status().json()
 
-    def post(self, path: str, customer: str, number: int = 0, release: Path | None = None) -> None:
-        """Send a request to ``release``, or to each in turn, until it succeeds. A repeat needs the same response."""
+    def send(self, release: Path, path: str, customer: str, number: int = 0, **body) -> str | None:
+        """Send a request once, and return the body of its response if it is acknowledged."""
         data = {"id": f"{path}/{customer}/{number}", "customer": customer, "number": number}
-        options = {"params": data, "json": data, "headers": {"Idempotency-Key": data["id"]}}
+        options = {"params": data, "json": data | body, "headers": {"Idempotency-Key": data["id"]}}
+        try:
+            response = self.http.post(f"{self.urls[release]}/{path}", **options)
+        except (httpx.NetworkError, httpx.RemoteProtocolError, KeyError):
+            return None
+        if "retry-after" in response.headers or response.is_server_error:
+            return None
+        return response.raise_for_status().text
 
-        def send() -> httpx.Response | None:
-            urls = [self.urls[release]] if release else list(self.urls.values())
-            try:
-                response = self.http.post(f"{urls[next(self.turns) % len(urls)]}/{path}", **options)
-            except (httpx.NetworkError, httpx.RemoteProtocolError):
-                return None
-            return None if "retry-after" in response.headers else response.raise_for_status()
+    def post(self, path: str, customer: str, number: int = 0) -> None:
+        """Send a request to each release in turn, until it succeeds. A repeat needs the same response."""
 
-        body = wait_for(data["id"], send).text
+        def send() -> list[str]:
+            releases = list(self.urls)
+            body = self.send(releases[next(self.turns) % len(releases)], path, customer, number)
+            return [] if body is None else [body]
+
+        (body,) = wait_for(f"{path} of {customer}", send)
         first_body = self.responses.setdefault((path, customer, number), body)
-        assert body == first_body or path == "landed/hooks", data
+        assert body == first_body or path == "landed/hooks", (path, customer, number)
 
     def order(self, customer: str) -> None:
         """Send each request of a customer's next order twice."""
-        for path in ["run", "once", "landed/hooks", "command"]:
+        for path in PATHS:
             self.post(path, customer, self.sent[customer])
             self.post(path, customer, self.sent[customer])
         self.sent[customer] += 1
         next(self.turns)  # the other release gets the next order first
 
-    def read_moves(self, release: Path, wallet: str) -> list:
-        """Return the request, amount, earlier balance and code of each of a wallet's events."""
-        return self.http.get(f"{self.urls[release]}/wallets/{wallet}").raise_for_status().json()
-
     def query(self, sql: str) -> list:
-        with self.engine.connect() as conn:
-            return conn.execute(
-                text(sql.replace("landed_", "landed." * self.is_postgres + "landed_"))
-            ).all()
+        with self.engine.begin() as conn:
+            sql = sql.replace("landed_", "landed." * self.is_postgres + "landed_")
+            result = conn.execute(text(sql))
+            return result.all() if result.returns_rows else []
 
     def read_records(self) -> list:
         """Return the step, customer, number and code of all that the shop and the provider have done."""
@@ -159,10 +165,10 @@ class Deployment:
         )
 
     def check_logs(self) -> None:
+        """Require that each process ran its release, and that the working tree had only injected errors."""
         for release, process in self.processes:
             log = INJECTED.sub("", process.log.read_text())
             assert f"Landed is imported from {release}." in log, process.log
-            # `explain` prints the stored tracebacks of attempts.
-            assert "Traceback" not in log or "explain" in process.popen.args, process.log
+            assert "Traceback" not in log or release != NEW, process.log
             # Housekeeping repairs a stranded task, which would hide a broken trigger.
             assert "blocked without a predecessor" not in log, process.log

@@ -3,7 +3,6 @@
 import json
 import os
 import sys
-import threading
 from inspect import getfile
 from pathlib import Path
 from typing import Annotated
@@ -32,10 +31,7 @@ sender = Webhook(
     "hooks", verify=lambda *_: True, read=lambda _, body: (json.loads(body)["id"], "paid")
 )
 hooks = landed.webhooks(sender, order_by="{customer}")
-bank = Api("bank", PROVIDER, headers={"x-code": CODE})
-depot = Api(
-    "depot", PROVIDER, headers={"x-code": CODE}, idempotency_ttl=3600, checks_key_first=True
-)
+bank = Api("bank", PROVIDER, headers={"x-code": CODE}, idempotency_ttl=3600)
 
 
 def record(db: Session, step: str, customer: str, number: int) -> str:
@@ -86,9 +82,11 @@ def pack(db: Session, customer: str, number: int) -> None:
 @hooks.on("paid")
 def handle(event: ReceivedEvent, db: Session) -> None:
     record_and_follow_up(db, "handler", event.object["customer"], event.object["number"])
+    if "~" in event.id:
+        record(db, "suffixed", event.object["customer"], event.object["number"])
 
 
-@landed.effect(bank, key="{customer}/{number}", order_by="{customer}")
+@landed.effect(bank, key="{customer}/{number}", order_by="{customer}", timeout=10)
 def charge(api, customer: str, number: int):
     return api.post("/effect", json={"customer": customer, "number": number})
 
@@ -128,76 +126,6 @@ def project(event: AggregateEvent[Stamped], db: Session) -> None:
 @app.post("/command")
 async def post_stamp(customer: str, number: int, key: RequestKey) -> int:
     return (await store.execute(cards[customer], stamp, number, key=key)).state.stamps
-
-
-class Moved(Event, name="moved"):
-    request: str
-    cents: int
-    balance_before: int
-    code: str
-
-
-class Wallet(Value):
-    cents: int = 0
-
-
-def evolve_wallet(wallet: Wallet, event: Moved) -> Wallet:
-    return Wallet(wallet.cents + event.cents)
-
-
-def move(wallet: Wallet, request: str, cents: int) -> list[Moved]:
-    """Record the balance that the decision saw, so that a decision on a stale state shows."""
-    return [Moved(request, cents, wallet.cents, CODE)]
-
-
-wallets = store.aggregate("wallet", Wallet(), evolve_wallet)
-
-
-@app.post("/wallets/{name}")
-async def post_move(name: str, id: str, number: int, key: RequestKey) -> int:
-    return (await store.execute(wallets[name], move, id, number, key=key)).state.cents
-
-
-@app.get("/wallets/{name}")
-async def get_moves(name: str) -> list:
-    moves = [entry.data for entry in await store.history(wallets[name])]
-    return [(move.request, move.cents, move.balance_before, move.code) for move in moves]
-
-
-# The rest produces incidents. Short timeouts open them sooner.
-
-
-def hang_on_fault(customer: str) -> None:
-    if Path(f"hang.{customer}.fault").exists():
-        threading.Event().wait()
-
-
-@landed.job(key="{customer}", timeout=1)
-def export(db: Session, customer: str) -> None:
-    hang_on_fault(customer)
-    record(db, "export", customer, 0)
-
-
-@landed.effect(bank, key="{customer}", on_unknown="retry", timeout=3)
-def notify(api, customer: str):
-    hang_on_fault(customer)
-    return api.post("/notify", json={"customer": customer, "number": 0})
-
-
-@landed.effect(depot, key="{customer}", fail_on=422)
-def reserve(api, customer: str):
-    return api.post("/reserve", json={"customer": customer, "number": 0})
-
-
-@reserve.done
-def reserved(result: Result, db: Session) -> None:
-    record(db, f"reserved-{result.succeeded}", result.arguments["customer"], 0)
-
-
-@app.post("/later/{function}")
-def post_work(function: str, customer: str) -> None:
-    with sessions.begin() as db:
-        {"export": export, "notify": notify, "reserve": reserve}[function].later(db, customer)
 
 
 install(landed, app, worker=False, auth=lambda request: Operator("ann"))

@@ -1,4 +1,4 @@
-"""Each release can resolve the conflicts that the other has stored."""
+"""The conflicts that the real 0.2.0 has stored, which the migration cannot convert."""
 
 import json
 import os
@@ -9,8 +9,12 @@ from pathlib import Path
 
 import pytest
 
+from landed.db.connection import AppContext
+from landed.db.engines import close_engine, open_engine
+from landed.db.migrations import fetch_digest_key
 from tests.ops.test_retention import event_ids, expire
 from tests.support.database_tools import databases  # noqa: F401
+from tests.support.databases import AppDb
 from tests.system.upgrade.deployment import NEW
 
 # ruff: noqa: F811  # the fixture `databases`
@@ -33,6 +37,9 @@ class Release:
             timeout=120,
         ).stdout
 
+    def migrate(self) -> None:
+        self.run("landed", "migrate", "--app", "bank:landed")
+
     def deliver(self, *events: str) -> list[str]:
         """Deliver events, and return those that are handled then."""
         return sorted(self.run("bank", *events).split())
@@ -52,15 +59,16 @@ class Release:
 
 
 @pytest.fixture
-def releases(old, databases) -> tuple[Release, Release]:
+def releases(older, databases) -> tuple[Release, Release]:
     url = databases.create()
-    return Release(old, url), Release(NEW, url)
+    return Release(older, url), Release(NEW, url)
 
 
 def test_an_open_conflict_of_the_old_release_shows_its_bodies_and_can_be_redelivered(releases):
     old, new = releases
     events = "a:paid:1", "a:paid:2", "a:refunded:3"
     assert old.deliver(*events) == ["a:paid:1"]
+    new.migrate()
     (shown,) = new.incidents("show", "a", "--reveal", "--reason", "checked")
     assert [json.loads(body)["cents"] for body in shown["payloads"]] == [1, 2, 3]
     assert [option["action"] for option in shown["actions"]] == ["keep-first"]
@@ -82,29 +90,26 @@ def test_only_the_bodies_that_the_old_release_accepted_or_dismissed_stay_duplica
     old.deliver(*accepted)
     old.resolve_all("accept-both")
     assert old.deliver("a:paid:4", "b:paid:4") == ["b:paid:3"]
+    new.migrate()
     assert new.resolve_all("keep-first") == 2
     assert new.deliver(*dismissed, *accepted, "a:paid:4") == []
     new.resolve_all("retry")
     assert new.deliver() == ["a:paid:4", "b:paid:2"]
 
 
-def test_the_old_release_lists_and_releases_a_new_conflict_and_knows_its_redelivery(releases):
+def test_a_body_that_the_old_release_dropped_can_be_redelivered_after_retention(releases):
     old, new = releases
-    events = "a:paid:1", "a:paid:2", "a:refunded:3"
-    assert new.deliver(*events) == ["a:paid:1"]
-    assert old.resolve_all("retry") == 2
-    assert old.deliver(*events) == ["a:paid:2", "a:refunded:3"]
-    assert old.resolve_all("retry") == 0
-
-
-def test_a_body_that_the_old_release_dropped_can_be_redelivered_after_retention(old, app_db):
-    old, new = Release(old, app_db.url), Release(NEW, app_db.url)
     events = "a:paid:1", "a:paid:2", "a:paid:3"
     old.deliver(*events)
     old.resolve_all("accept-both")
     assert old.deliver() == ["a:paid:3"]
+    new.migrate()
+    engine = open_engine(new.url)
+    dialect = "sqlite" if engine.name == "sqlite" else "postgres"
+    app_db = AppDb(dialect, new.url, AppContext("tests", fetch_digest_key(engine)), engine)
     expire(app_db, days=400)
     assert event_ids(app_db) == []
+    close_engine(engine)
     new.deliver(*events)
     new.resolve_all("retry")
     assert new.deliver() == ["a:paid:2"]

@@ -1,24 +1,24 @@
-"""The upgrade rehearsal (``make test-upgrade``): the previous release's wheel and the working tree."""
+"""The upgrade rehearsal (``make test-upgrade``): real processes of 0.3.0 and of the working tree."""
 
+import signal
+import sqlite3
 import threading
 from collections import defaultdict
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager
-from itertools import pairwise, product
+from contextlib import closing, contextmanager, suppress
 
 import pytest
 
 from tests.system.deployment.servers import wait_for
-from tests.system.upgrade.deployment import NEW
+from tests.system.upgrade.deployment import NEW, PATHS
 
 pytestmark = pytest.mark.timeout(900)
 
-WORKERS = "SELECT code FROM journal WHERE step NOT IN ('run', 'once') ORDER BY id"
 ORDERED = ("run", "once", "handler", "effect", "message", "done", "projection")
 FOLLOW_UPS = ("after-handler", "after-done", "after-job")
 BLOCKED = {"ann": ("handler", "effect", "message"), "bob": ("done",), "eve": FOLLOW_UPS}
-"""The steps that fail during a roll. A step that follows another one needs its own customer."""
-WALLETS = ("red", "blue")
+"""The steps that fail before the upgrade. A step that follows another one needs its own customer."""
+HOOK = "landed/hooks"
 
 
 @contextmanager
@@ -38,95 +38,36 @@ def traffic(shop):
             sending.result()
 
 
-def find_codes(shop, step, customer):
-    """Return the code that ran a step, for each of a customer's orders."""
-    return [row[3] for row in sorted(r for r in shop.read_records() if r[:2] == (step, customer))]
+def migrate_beside(shop, worker):
+    """Require a refusal that names a worker, and migrate as if a minute had passed."""
+    refusal = " ".join(shop.run(NEW, "migrate", status=1).split())
+    assert f"(pid {worker.popen.pid})" in refusal
+    assert "counts for 60 s" in refusal
+    shop.query("UPDATE landed_workers SET seen_at = seen_at - 60000000")
+    assert "schema 2, now 3" in shop.run(NEW, "migrate")
 
 
-def wait_for_step(shop, step, customer, count=1):
-    """Wait for a step. After a slow roll, the default backoff can delay its retry by minutes."""
-    wait_for(f"{step} of {customer}", lambda: len(find_codes(shop, step, customer)) >= count, 540)
+def send_conflict(shop, release, customer):
+    """Send another event under the id of the first one of ``steady``. Return whether it is acknowledged."""
+    return shop.send(release, HOOK, customer, id=f"{HOOK}/steady/0") is not None
 
 
-def wait_for_incidents(shop, *kinds):
-    query = "SELECT kind FROM landed_incidents WHERE state <> 'closed' ORDER BY kind"
-    wait_for(f"exactly {kinds}", lambda: tuple(row.kind for row in shop.query(query)) == kinds)
+def release_conflicts(shop):
+    cards = shop.read_dashboard(NEW, "incidents")["incidents"]
+    (id,) = (card["id"] for card in cards if card["kind"] == "conflict")
+    shop.run(NEW, f"incidents resolve {id} retry --reason=rehearsal")
 
 
-def write_from_both(shop, name):
-    """Let both releases race for the same aggregates."""
-    first, second = shop.urls
-    amounts = range(1, 46)
-    with ThreadPoolExecutor(8) as pool:
-        for start in amounts[::3]:
-            # The faster release may win every shared command, so each also gets one of its own.
-            commands = (start, first), (start + 1, second), (start + 2, first), (start + 2, second)
-            requests = [(f"wallets/{w}", name, *command) for w in WALLETS for command in commands]
-            for sending in [pool.submit(shop.post, *request) for request in requests]:
-                sending.result()
-    for release, wallet in product(shop.urls, WALLETS):
-        moves = shop.read_moves(release, wallet)
-        check_wallet(shop, wallet, moves)
-        writers = [code for *_, code in moves[-len(amounts) :]]
-        assert set(writers) == set(map(str, shop.urls))
-        assert sum(a != b for a, b in pairwise(writers)) >= 2, "the writes did not interleave"
-
-
-def check_wallet(shop, wallet, moves):
-    """Require the one serial history that explains the client's requests and responses."""
-    balances = sorted(
-        (int(body), f"{path}/{name}/{cents}", cents)
-        for (path, name, cents), body in shop.responses.copy().items()
-        if path == f"wallets/{wallet}"
-    )
-    expected, total = [], 0
-    for balance, request, cents in balances:
-        expected.append([request, cents, total])
-        total += cents
-        assert balance == total, request
-    assert [move[:3] for move in moves] == expected
-
-
-def roll(shop, leaving, arriving, name):
-    """Replace a release while ordered work waits, and require that the other release finishes it."""
-    customers = {f"{customer}-{name}": steps for customer, steps in BLOCKED.items()}
-    faults = {(step, c): shop.inject(step, c) for c, steps in customers.items() for step in steps}
-    for customer in [*customers] * 3:
-        shop.order(customer)
-    for fault in faults.values():
-        wait_for(fault.name, fault.with_suffix(".met").exists)
-    earlier_requests = list(shop.responses)
-
-    shop.start(arriving, "web", "worker")
-    start = len(shop.query(WORKERS))
-    for customer in [*customers] * 2:
-        shop.order(customer)
-    wait_for("both workers", lambda: len(set(shop.query(WORKERS)[start:])) == 2)
-    write_from_both(shop, name)
-    shop.stop(leaving)
-
-    for fault in faults.values():
-        fault.unlink()
-    for request in earlier_requests:
-        shop.post(*request)
-    for step, customer in faults:
-        wait_for_step(shop, step, customer, 5)
-        code = None if step == "message" else str(arriving)  # an outbox has no custom header
-        waiting = 5 if step in ORDERED else 1
-        assert find_codes(shop, step, customer)[:waiting] == [code] * waiting, (step, customer)
-    shop.check_logs()
-
-
-def check_outcome(shop, others=()):
-    """Require each step of each order once and in order, each of ``others`` once, and nothing else."""
-    expected = {key: [0] for key in others}
+def check_outcome(shop, conflicts):
+    """Require each step of each order once and in order, each of ``conflicts`` once, and nothing else."""
+    steps = "handler", "after-handler", "suffixed"
+    expected = {(step, customer): [0] for step in steps for customer in conflicts}
     for customer, count in shop.sent.items():
         expected |= {(step, customer): [*range(count)] for step in (*ORDERED, "job", *FOLLOW_UPS)}
     wait_for("all work", lambda: len(shop.read_records()) >= sum(map(len, expected.values())))
-    wait_for("an empty queue", lambda: not shop.query("SELECT 1 FROM landed_tasks"))
+    work = "SELECT 1 FROM landed_tasks WHERE kind <> 'alert'"
+    wait_for("an empty queue", lambda: not shop.query(work))
     assert shop.read_dashboard(NEW, "incidents")["incidents"] == []
-    for wallet in WALLETS:
-        check_wallet(shop, wallet, shop.read_moves(NEW, wallet))
     shop.run(NEW, "doctor --history")
     shop.stop(NEW)
     actual = defaultdict(list)
@@ -136,61 +77,78 @@ def check_outcome(shop, others=()):
     shop.check_logs()
 
 
-def test_rolling_forward_back_and_forward_runs_everything_once_and_in_order(old, shop, request):
-    shop.start(old, "web", "worker")
+def test_all_work_of_a_killed_worker_and_of_a_forgotten_web_process_runs_once(old, shop, request):
+    worker = shop.start(old, "web", "worker")["worker"]
+    shop.order("steady")
     with traffic(shop):
-        roll(shop, old, NEW, "forward")
-        roll(shop, NEW, old, "back")
-        roll(shop, old, NEW, "again")
-    check_outcome(shop)
-    assert shop.query("SELECT kind FROM landed_incidents") == []  # not even a closed one
-    summary = f"{sum(shop.sent.values())} orders, {len(shop.read_records())} records"
+        faults = [shop.inject(step, name) for name, steps in BLOCKED.items() for step in steps]
+        for customer in [*BLOCKED] * 3:
+            shop.order(customer)
+        assert send_conflict(shop, old, "before")
+        for fault in faults:
+            wait_for(fault.name, fault.with_suffix(".met").exists)
+        # The provider has executed these two when the worker dies.
+        faults += [shop.inject(step, "cut", 0) for step in ("effect", "message")]
+        shop.order("cut")
+        for fault in faults:
+            wait_for(fault.name, fault.with_suffix(".met").exists)
+        worker.kill()
+        for fault in faults:
+            fault.unlink()
+
+        migrate_beside(shop, worker)
+        # Only what the old web process fails is sent again, so anything that it loses stays missing.
+        failed = [path for path in PATHS if shop.send(old, path, "late") is None]
+        assert HOOK not in failed
+        assert not send_conflict(shop, old, "after")
+        assert shop.send(old, HOOK, "before", id=f"{HOOK}/steady/0") is not None  # a duplicate
+        earlier_requests = list(shop.responses)
+        shop.start(NEW, "web", "worker")
+        for path in failed:
+            assert shop.send(NEW, path, "late") is not None
+        shop.sent["late"] = 1
+        assert send_conflict(shop, NEW, "after")
+        for earlier in earlier_requests:
+            shop.post(*earlier)
+        release_conflicts(shop)
+        assert send_conflict(shop, old, "after")  # it is a duplicate for both releases now
+    shop.stop(old)
+    check_outcome(shop, ["before", "after"])
+    assert {kind for (kind,) in shop.query("SELECT kind FROM landed_incidents")} == {"conflict"}
+    summary = f"{sum(shop.sent.values())} orders; 0.3.0 failed {failed} after the migration"
     request.node.user_properties.append(("summary", summary))
 
 
-def test_the_old_release_continues_on_a_database_that_the_new_release_created(old, shop):
+def freeze_outside_transactions(shop, worker) -> bool:
+    """Stop a worker, unless it holds a lock. The migration would wait for that, and then fail."""
+    worker.popen.send_signal(signal.SIGSTOP)
+    if shop.is_postgres:
+        busy = "SELECT FROM pg_stat_activity WHERE datname = current_database() AND state <> 'idle'"
+        if len(shop.query(busy)) == 1:
+            return True
+    else:
+        conn = sqlite3.connect(shop.engine.url.database, timeout=0)
+        with closing(conn), suppress(sqlite3.OperationalError):
+            return bool(conn.execute("BEGIN IMMEDIATE"))
+    worker.popen.send_signal(signal.SIGCONT)
+    return False
+
+
+def test_a_frozen_worker_that_wakes_up_after_the_migration_claims_nothing(old, shop):
+    worker = shop.start(old, "worker")["worker"]
+    wait_for("a heartbeat", lambda: shop.query("SELECT 1 FROM landed_workers"))
+    wait_for("a frozen worker", lambda: freeze_outside_transactions(shop, worker))
+    migrate_beside(shop, worker)
     shop.start(NEW, "web")
-    shop.post("later/export", "cancelled")
-    shop.run(NEW, "cancel function export --yes --reason=rehearsal")
-    shop.run(NEW, "pause projection stamps --reason=rehearsal")
-    faults = [shop.inject("hang", "hung"), shop.inject("reserve", "held", 400)]
-    shop.order("ann")
-    shop.post("later/export", "hung")
-    shop.post("later/notify", "hung")
-    shop.post("later/reserve", "held")
+    shop.order("steady")
+    assert send_conflict(shop, NEW, "other")
+    release_conflicts(shop)
+
+    earlier = worker.output()
+    worker.popen.send_signal(signal.SIGCONT)
+    wait_for("a failed claim", lambda: "column" in worker.output().removeprefix(earlier))
+    shop.order("steady")
+    assert shop.query("SELECT kind FROM landed_tasks WHERE claims > 0") == []
     shop.start(NEW, "worker")
-    wait_for_incidents(shop, "rejected", "task_held_back", "task_overdue")
-    outage = shop.inject("reserve", "refused", 502)
-    shop.post("later/reserve", "refused")
-    wait_for("an unknown outcome", outage.with_suffix(".met").exists)
-    shop.stop(NEW)
-
-    shop.start(old, "web")
-    listed = shop.run(old, "incidents list", status=1)
-    incidents = {i["function"]: i for i in shop.read_dashboard(old, "incidents")["incidents"]}
-    for function in ("export", "notify", "reserve"):
-        assert incidents[function]["id"] in listed
-        shop.read_dashboard(old, f"incidents/{incidents[function]['id']}/items")
-    for page in ("activity", "workers", "find?q=customer/cancelled", "find?q=customer/held"):
-        shop.read_dashboard(old, page)
-    assert "notify" in shop.run(old, "explain customer/hung")
-    assert "every invariant holds" in shop.run(old, "doctor", status=1)
-
-    for fault in faults:
-        fault.unlink()
-    shop.inject("reserve", "refused", 422)
-    shop.start(old, "worker")
-    wait_for_incidents(shop, "rejected")
-    wait_for_step(shop, "reserved-False", "refused")
-    shop.order("ann")
-    wait_for_step(shop, "after-done", "ann", 2)
-
-    shop.start(NEW, "web", "worker")
-    write_from_both(shop, "new")
-    shop.stop(old)
-    assert find_codes(shop, "projection", "ann") == []
-    shop.order("ann")
-    shop.run(NEW, "resume projection stamps --reason=rehearsal")  # fails if the pause was lost
-    shop.run(NEW, "incidents resolve customer/held retry")
-    reservations = ("reserve", "held"), ("reserved-True", "held"), ("reserved-False", "refused")
-    check_outcome(shop, [("export", "hung"), ("notify", "hung"), *reservations])
+    check_outcome(shop, ["other"])
+    assert {step for step, *_, code in shop.read_records() if code == str(old)} <= {"projection"}
