@@ -1,4 +1,4 @@
-"""Each tool's steps 1 and 2, on an empty database and on those of 0.2.0 and 0.1.0."""
+"""Each tool's steps, on an empty database and on those of 0.2.0 and 0.1.0."""
 
 import io
 from contextlib import redirect_stdout
@@ -78,23 +78,22 @@ def by_django_sql(databases, url, steps):
 
 
 def by_printed_sql(databases, url, steps):
+    """Apply all steps from the first one on, because the command always prints the newest version."""
     options = ["--database", url, "--tables", "application", "--from", str(steps[0] - 1)]
     with redirect_stdout(io.StringIO()) as script:
         assert run(["migrate", "--sql", *options]) == 0
     databases.execute(url, script.getvalue())
 
 
-with_each_tool = pytest.mark.parametrize(
-    "tool",
-    [
-        by_alembic,
-        by_alembic_sql,
-        pytest.param(partial(by_alembic_sql, may_commit=True), id="by_alembic_sql_may_commit"),
-        by_django,
-        by_django_sql,
-        by_printed_sql,
-    ],
-)
+STEPWISE_TOOLS = [
+    by_alembic,
+    by_alembic_sql,
+    pytest.param(partial(by_alembic_sql, may_commit=True), id="by_alembic_sql_may_commit"),
+    by_django,
+    by_django_sql,
+]
+with_each_stepwise_tool = pytest.mark.parametrize("tool", STEPWISE_TOOLS)
+with_each_tool = pytest.mark.parametrize("tool", [*STEPWISE_TOOLS, by_printed_sql])
 
 
 def read_rows_and_schema(databases, url):
@@ -107,9 +106,9 @@ def create_log(databases, url, capsys):
         databases.execute(url, printed(capsys, "--database", url, "--tables", "log"))
 
 
-@with_each_tool
+@with_each_stepwise_tool
 @pytest.mark.parametrize("steps", [[1], [1, 2]], ids=str)
-def test_a_history_creates_the_schema_of_0_2_0(databases, tool, steps, capsys):
+def test_an_old_history_creates_the_schema_of_0_2_0(databases, tool, steps, capsys):
     """The stored dump has no privileges. ``make test-upgrade`` compares those."""
     url = databases.create()
     tool(databases, url, steps)
@@ -121,8 +120,8 @@ def test_a_history_creates_the_schema_of_0_2_0(databases, tool, steps, capsys):
     assert databases.catalog(copy, "--no-privileges") == expected
 
 
-@with_each_tool
-def test_a_history_leaves_a_database_of_0_2_0_unchanged(databases, tool):
+@with_each_stepwise_tool
+def test_an_old_history_leaves_a_database_of_0_2_0_unchanged(databases, tool):
     url = load_0_2_0(databases)
     before = read_rows_and_schema(databases, url)
     tool(databases, url, [1, 2] if tool in (by_alembic, by_django) else [2])
@@ -131,12 +130,28 @@ def test_a_history_leaves_a_database_of_0_2_0_unchanged(databases, tool):
 
 @on_postgres
 @pytest.mark.parametrize("tool", [by_alembic, by_alembic_sql])
-@pytest.mark.parametrize("granting_step", [1, 2])
-def test_either_step_grants_all_that_the_application_needs(databases, tool, granting_step):
+@pytest.mark.parametrize("granting_step", [1, 2, 3])
+def test_each_step_grants_all_that_the_application_needs(databases, tool, granting_step):
     url, role = databases.create(), databases.role()
-    for step in (1, 2):
+    for step in (1, 2, 3):
         tool(databases, url, [step], role=role if step == granting_step else None)
     start(as_role(url, role), auto_migrate=False)
+
+
+@on_postgres
+def test_an_old_revision_grants_the_tables_that_the_command_has_added(databases):
+    url, role = migrated(databases), databases.role()
+    by_alembic(databases, url, [1], role=role)
+    start(as_role(url, role), auto_migrate=False)
+
+
+@on_postgres
+def test_the_sql_of_an_old_revision_runs_after_the_command(databases):
+    role = databases.role()
+    url = migrated(databases, "--role", role)
+    before = databases.catalog(url)
+    by_alembic_sql(databases, url, [2], role=role)
+    assert databases.catalog(url) == before
 
 
 @with_each_tool

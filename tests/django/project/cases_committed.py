@@ -421,14 +421,17 @@ def test_djangos_flush_command_empties_landeds_tables_only_if_it_is_confirmed(mo
 
 
 def test_sqlmigrate_prints_sql_that_creates_working_tables():
-    def print_sql(*options):
-        return call_command("sqlmigrate", "landed", "0001", *options, stdout=io.StringIO())
+    def print_sql(name, *options):
+        return call_command("sqlmigrate", "landed", name, *options, stdout=io.StringIO())
 
     expire.later(1)
-    print_sql("--backwards")
+    print_sql("0001", "--backwards")
     assert expire.get_sync(1) is not None
+    call_command("migrate", "landed", "0002", fake=True, verbosity=0)  # version 3 is irreversible
     call_command("migrate", "landed", "zero", verbosity=0)
-    script, driver = print_sql(), connection.connection
+    script, driver = "\n".join(map(print_sql, ("0001", "0002", "0003"))), connection.connection
+    if connection.vendor == "postgresql":
+        driver.cursor().execute("DROP FUNCTION landed.landed_claim")
     driver.executescript(script) if connection.vendor == "sqlite" else driver.cursor().execute(
         script
     )
