@@ -1,4 +1,4 @@
-"""Require Landed's schema version 2. Each later version gets a revision like this one."""
+"""Require Landed's schema version 2."""
 
 from landed.alembic import upgrade as upgrade_landed
 
