@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import subprocess
 import sys
 from dataclasses import dataclass
@@ -41,8 +42,8 @@ class Release:
         self.run("landed", "migrate", "--app", "bank:landed")
 
     def deliver(self, *events: str) -> list[str]:
-        """Deliver events, and return those that are handled then."""
-        return sorted(self.run("bank", *events).split())
+        """Deliver events, and return those that are handled then. Only the tilde of an id's suffix is kept."""
+        return sorted(re.sub("~[0-9a-f]{12}", "~", self.run("bank", *events)).split())
 
     def incidents(self, *words: str):
         options = "--app", "bank:landed", "--json"
@@ -78,7 +79,7 @@ def test_an_open_conflict_of_the_old_release_shows_its_bodies_and_can_be_redeliv
     new.incidents("resolve", shown["id"], "keep-first", "--reason", "checked")
     assert new.deliver("a:refunded:3") == []
     assert new.resolve_all("retry") == 2
-    assert new.deliver(*events) == ["a:paid:2", "a:refunded:3"]
+    assert new.deliver(*events) == ["a~:paid:2", "a~:refunded:3"]
     assert new.resolve_all("retry") == 0
 
 
@@ -94,7 +95,7 @@ def test_only_the_bodies_that_the_old_release_accepted_or_dismissed_stay_duplica
     assert new.resolve_all("keep-first") == 2
     assert new.deliver(*dismissed, *accepted, "a:paid:4") == []
     new.resolve_all("retry")
-    assert new.deliver() == ["a:paid:4", "b:paid:2"]
+    assert new.deliver() == ["a~:paid:4", "b~:paid:2"]
 
 
 def test_a_body_that_the_old_release_dropped_can_be_redelivered_after_retention(releases):
@@ -112,4 +113,4 @@ def test_a_body_that_the_old_release_dropped_can_be_redelivered_after_retention(
     close_engine(engine)
     new.deliver(*events)
     new.resolve_all("retry")
-    assert new.deliver() == ["a:paid:2"]
+    assert new.deliver() == ["a~:paid:2"]

@@ -113,6 +113,9 @@ async def check_records(site, left) -> None:
         lambda db: db.conn.scalars(select(tables.quarantine.c.reason)).all()
     )
     assert Counter(reasons) == {"conflict": 4, "unsupported_type": 1}
+    cause = tables.alerts.c.cause
+    strays = select(cause).where(cause.not_in(select(tables.incidents.c.cause)))
+    assert await site.transact(lambda db: db.conn.scalars(strays).all()) == []
     assert await site.transact(lambda db: switchovers.read_announcement(db.conn)) is None
 
 
