@@ -106,7 +106,7 @@ UPDATE landed.landed_effects SET uncounted_attempts = uncounted_attempts + (
 WHERE state NOT IN ('confirmed','rejected','fenced','cancelled') AND attempt_no > 0;
 
 -- Try now adds a retry, instead of delaying the last attempt by the time that it has saved.
-UPDATE landed.landed_effects SET uncounted_attempts = uncounted_attempts + 1
+UPDATE landed.landed_effects SET uncounted_attempts = uncounted_attempts + 1, try_now_at = 0
 WHERE uncounted_attempts < attempt_no
   AND effect_id IN (SELECT task_id FROM landed.landed_tasks WHERE kind = 'effect' AND (triggered_at IS NOT NULL OR delay_us > 0));
 
