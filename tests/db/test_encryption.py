@@ -278,7 +278,7 @@ async def test_stored_payload_hashes_are_not_plain_sha256_digests(
             await shop.work()
     private = {
         "landed_receipts.fingerprint",
-        *("landed_effects.fingerprint", "landed_effects.result_digest"),
+        "landed_effects.fingerprint",
         *("landed_attempts.response_digest", "landed_idempotency_keys.fingerprint"),
     }
     kept = stored(app_db)

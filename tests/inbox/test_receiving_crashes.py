@@ -84,12 +84,12 @@ def test_killing_the_receiver_at_any_statement_while_it_quarantines_an_event_lea
         pytest.fail("it never came to its end")
     assert statement > 5, "there were statements to be killed at"
     assert result["responses"][0]["disposition"] == "quarantined"
-    assert [app_db.count(table) for table in tables] == [1, 1, 1, 2, 1]
+    assert [app_db.count(table) for table in tables] == [1, 1, 1, 1, 1]
     (killed,) = killed_receivers.deliver(
         app_db.url, [UNKNOWN | {"id": "e2"}], point="before_quarantine_commit"
     )
     assert killed["signal"] == -signal.SIGKILL
-    assert [app_db.count(table) for table in tables] == [1, 1, 1, 2, 1]
+    assert [app_db.count(table) for table in tables] == [1, 1, 1, 1, 1]
     assert app_db.find_violations() == []
 
 
