@@ -40,7 +40,7 @@ class Report:
         self.earlier_incidents = service.count_incidents()
         service.clients.statuses.clear()
         # Each step stands for another day, so the hourly limit of pages must not carry over.
-        service.query("UPDATE landed.landed_alerts SET first_at = first_at - 86400000000")
+        service.query("UPDATE landed.landed_page_groups SET quiet_until = 0")
 
     def list_pages(self) -> list[str]:
         return [
