@@ -4,10 +4,10 @@ import asyncio
 
 import httpx
 import pytest
-from sqlalchemy import update
+from sqlalchemy import select, update
 
 from landed import Api, Found, Rejected
-from tests.support.internals import tasks
+from tests.support.internals import effects, tasks
 from tests.support.sample_app import SampleApp
 
 both_ways = pytest.mark.parametrize("is_sync", [False, True], ids=["async", "sync"])
@@ -81,12 +81,15 @@ async def test_marking_as_failed_closes_the_incident_while_the_retries_continue(
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("has_lost_lease", [False, True])
+@pytest.mark.parametrize(
+    ("has_lost_lease", "retry_status"), [(False, 200), (True, 200), (True, 504)]
+)
 @pytest.mark.parametrize("action", ["mark-failed", "retry"])
 async def test_a_running_lookup_prevents_a_second_charge_or_reports_it(
-    app_db, action, has_lost_lease
+    app_db, action, has_lost_lease, retry_status
 ):
     app = SampleApp(app_db)
+    app.responses = lambda _: httpx.Response(retry_status)
     is_asked, may_respond, is_back = asyncio.Event(), asyncio.Event(), False
 
     @app.landed.effect(app.api, key="{order}", backoff=1000)
@@ -95,7 +98,7 @@ async def test_a_running_lookup_prevents_a_second_charge_or_reports_it(
 
     @charge.lookup
     async def find(api, order: int):
-        if not is_back:
+        if not is_back or is_asked.is_set():
             raise ConnectionError
         is_asked.set()
         await may_respond.wait()
@@ -118,3 +121,25 @@ async def test_a_running_lookup_prevents_a_second_charge_or_reports_it(
         assert (await charge.get(1)).succeeded
     expected = (200, 1, ["duplicate"]) if has_lost_lease else (409, 0, [])
     assert (status, len(app.requested), kinds) == expected
+
+
+@pytest.mark.slow
+async def test_a_retry_of_several_effects_says_how_many_it_has_skipped(app_db):
+    app, is_fixed = SampleApp(app_db), False
+
+    @app.landed.effect(app.api, key="{order}")
+    async def charge(api, order: int):
+        return await api.post("/charges" if is_fixed else {}[order])
+
+    async with app:
+        for order in range(3):
+            app.enqueue(charge, order)
+        await app.work()
+        (incident,) = await app.incidents()
+        is_fixed = True
+        leased = update(tasks).where(tasks.c.task_id == app_db.rows(select(effects))[0].effect_id)
+        app_db.transact(lambda conn: conn.execute(leased.values(lease_until=2**62)))
+        body = {"action": "retry", "reason": "fixed", "version": incident["version"]}
+        response = await app.http("POST", f"/api/incidents/{incident['id']}", json=body)
+        await app.work()
+    assert ("Skipped 1 " in response.text, len(app.requested)) == (True, 2)

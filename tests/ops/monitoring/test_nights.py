@@ -457,7 +457,7 @@ async def test_failed_retry_is_repaired(shop):
 
     @shop.landed.job(key="{n}", retries=0)
     def provision(db: Session, n: int):
-        if shop.now < 15:
+        if not 15 <= shop.now < 80:
             raise JobError
 
     await shop.start()
@@ -465,9 +465,12 @@ async def test_failed_retry_is_repaired(shop):
         shop.later(provision)
     await shop.until(10)
     first, *_ = (await shop.http("GET", "/api/activity")).json()["items"]
-    for minute in (20, 300):
+    for minute in (20, 90):
         body = {"action": "retry", "ids": [first["id"]]}
         (await shop.http("POST", "/api/activity", json=body)).raise_for_status()
         await shop.until(minute)
     assert [card["count"] for card in await shop.cards()] == [2]
     shop.expect_pages((0, 3), at_most=1)
+    await shop.click("retry")  # the bug is back
+    await shop.until(300)
+    shop.expect_pages((0, 3), (90, 93), at_most=2)
