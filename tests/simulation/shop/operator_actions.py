@@ -308,6 +308,13 @@ class Operator:
         if incident["kind"] == "stopped":
             history.record_stored("resumed")
         status, response = await self._send(f"incidents/{incident['id']}", body, repeats=repeats)
+        # A worker's check postpones the decision that an effect has failed. The end of a run requires that it works.
+        is_failing = action.startswith("mark-failed") or "confirmation" in option
+        if is_failing and status == 409 and "a worker is checking it" in response["title"]:
+            return
+        if is_failing and status == 200 and response["incident"].get("skipped"):
+            (left,) = [one for one in await self.incidents() if one["id"] == incident["id"]]
+            works = [work for work in works if work not in left["works"]]
         if status != 200:
             if status != 409 or action != "release" or self._can_help(incident, action):
                 what = f"{action} of {incident['subject']} {incident['summary']}"
