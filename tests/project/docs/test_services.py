@@ -146,7 +146,9 @@ if __name__ == "__main__":
 
 MAKE_ALERTS_DUE = """
 import sqlite3
-sqlite3.connect("shop.sqlite").executescript("UPDATE landed_tasks SET ready_at = 1 WHERE kind = 'alert'")
+sqlite3.connect("shop.sqlite").executescript(
+    "UPDATE landed_tasks SET ready_at = 1 WHERE kind = 'alert'; UPDATE landed_alerts SET raised_at = 1"
+)
 """
 
 

@@ -88,7 +88,8 @@ async def test_every_row_exists_once_and_only_poison_tasks_are_parked(empty_post
         # Otherwise the run has shown nothing about batches, or about kills.
         assert column("SELECT count(*) FROM results WHERE size > 1")[0] > 500
         assert (
-            column("SELECT count(*) FROM landed.landed_finished_tasks WHERE attempts > 0")[0] > 50
+            column("SELECT count(*) FROM landed.landed_finished_tasks WHERE lost_workers > 0")[0]
+            > 50
         )
     finally:
         for worker in workers:
