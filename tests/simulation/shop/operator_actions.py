@@ -142,7 +142,8 @@ class Operator:
 
     async def pausable(self) -> list[Json]:
         """Return what the workers page offers to pause or resume, each with its ``target``."""
-        _, page = await self.request("workers")
+        status, page = await self.request("workers")
+        assert status == 200, page
         for one in page["pausable"]:
             named = {"api": one["name"], "source": "source"}.get(one["kind"])
             one["target"] = named or _FUNCTION.findall(one["name"])[-1]
