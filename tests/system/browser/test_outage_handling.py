@@ -57,8 +57,7 @@ def test_operators_pause_an_effect_read_a_traceback_and_resolve_grouped_incident
         group.get_by_label("Second approver").fill("ann")
         press(group, again)
         expect(group).to_contain_text("bob marked them as failed and retried them")
-        retried = card(bob, "2 effects were not executed")
-        expect(retried).to_contain_text("0 of 2 are done")
+        expect(card(bob, "function/charge is paused")).to_contain_text("2 tasks")
         assert len(shop.charged) == 3, "the function is paused"
 
         shop.is_responding = True
