@@ -31,6 +31,7 @@ if TYPE_CHECKING:
         KeyEndedError,
         NotReplaceableError,
         PayloadMismatchError,
+        Retry,
     )
     from landed.app import Landed
     from landed.effects.api import Api
@@ -41,7 +42,7 @@ if TYPE_CHECKING:
     from landed.effects.rules.lookup_results import Found, InProgress, NotFound, Tombstoned
     from landed.idempotency.keys import Key
     from landed.idempotency.records import KeyState, KeyStatus, StoredResponse
-    from landed.worker.definitions.attempt_scope import Attempt
+    from landed.worker.definitions.attempt_scope import Attempt, current_attempt
     from landed.worker.definitions.batches import Batch
     from landed.worker.definitions.registry import ReceivedEvent, TransportRef
     from landed.worker.definitions.signatures import LimitOptions, TaskOptions
@@ -81,6 +82,7 @@ __all__ = [
     "ReceivedEvent",
     "Rejected",
     "Result",
+    "Retry",
     "RetryAction",
     "StorageError",
     "StoredResponse",
@@ -90,6 +92,7 @@ __all__ = [
     "Tenants",
     "Tombstoned",
     "TransportRef",
+    "current_attempt",
 ]
 
 __getattr__ = import_on_use(
@@ -112,6 +115,7 @@ __getattr__ = import_on_use(
             "KeyEndedError",
             "NotReplaceableError",
             "PayloadMismatchError",
+            "Retry",
         ],
         "landed.app": ["Landed"],
         "landed.effects.api": ["Api"],
@@ -122,7 +126,7 @@ __getattr__ = import_on_use(
         "landed.effects.network.sdk_recording": ["BlockedWriteError"],
         "landed.idempotency.keys": ["Key"],
         "landed.idempotency.records": ["KeyState", "KeyStatus", "StoredResponse"],
-        "landed.worker.definitions.attempt_scope": ["Attempt"],
+        "landed.worker.definitions.attempt_scope": ["Attempt", "current_attempt"],
         "landed.worker.definitions.batches": ["Batch"],
         "landed.worker.definitions.signatures": ["LimitOptions", "TaskOptions"],
         "landed.worker.jobs": ["Enqueued", "Job", "JobOptions", "JobStatus"],

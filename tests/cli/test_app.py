@@ -90,5 +90,5 @@ def test_the_cli_reads_only_server_and_worker_options_from_environment_variables
     read = {one.opts[0] for command in commands for one in options_of(command) if one.envvar}
     assert read == {
         *("--listen", "--admin"),
-        *("--queues", "--concurrency", "--processes", "--grace", "--log-format"),
+        *("--queues", "--except", "--concurrency", "--processes", "--grace", "--log-format"),
     }

@@ -154,7 +154,8 @@ async def test_an_unreadable_response_keeps_its_status_and_raises_only_when_it_i
     )
     async with app:
         assert await run(app, ignores, 200, 410, 429) == ["confirmed", "rejected", "retry"]
-        assert "landed_omitted" in (await ignores.get(200)).value
+        with pytest.raises(LookupError, match="ignores '200' has no stored value"):
+            _ = (await ignores.get(200)).value
         assert await run(app, reads, 200) == ["unknown"]
         assert "DecodingError" in str(await app.incidents())
 

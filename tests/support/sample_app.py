@@ -26,7 +26,13 @@ class SampleApp:
     """An application named ``tests``, with Stripe's webhooks and an API whose responses a test sets."""
 
     def __init__(
-        self, db: AppDb, driver: str | None = None, *, is_pooled: bool = False, **stripe: Any
+        self,
+        db: AppDb,
+        driver: str | None = None,
+        *,
+        is_pooled: bool = False,
+        keys: list[str] | None = None,
+        **stripe: Any,
     ) -> None:
         """Use async sessions with ``driver``, or synchronous ones if it is ``None``."""
         self.db = db
@@ -40,7 +46,7 @@ class SampleApp:
                 )
             )
         self.sessions = sessions
-        self.landed = Landed("tests", sessions, caller="anonymous")
+        self.landed = Landed("tests", sessions, caller="anonymous", encryption_keys=keys)
         self.stripe = self.landed.webhooks(Stripe(SECRET, **stripe))
         self.requested: list[httpx.Request] = []
         self.responses: Any = lambda _request: httpx.Response(200, json={"ok": True})

@@ -14,8 +14,7 @@ from fastapi import FastAPI
 from sqlalchemy import create_engine, select, text
 from sqlalchemy.orm import Session, sessionmaker
 
-from landed import Api, Landed, Operator
-from landed.db import deadlines
+from landed import Api, Landed, Operator, Retry
 from landed.db.tables import incidents
 from landed.fastapi import install
 from tests.simulation.shop.databases import open_database
@@ -42,6 +41,8 @@ class Process:
 
         def work(key: int, seconds: float) -> None:
             fleet.record(key, "start")
+            if key in fleet.waiting:
+                raise Retry(after=3600)
             if key in fleet.computing and key not in fleet.recovered:
                 for _ in range(int(seconds * 2)):
                     time.sleep(0.5)
@@ -95,6 +96,7 @@ class Process:
             "limited": landed.job(name="limited", **options)(write),
             "second session": landed.job(**options)(open_second_session),
             "effect": landed.effect(api, key="{key}")(call),
+            "other effect": landed.effect(api, name="other", key="{key}")(call),
             "def effect": landed.effect(key="{key}", on_unknown="incident")(call_own_client),
             "retried effect": landed.effect(
                 name="retried", on_unknown="retry", key="{key}", timeout=2
@@ -147,6 +149,8 @@ class Fleet:
         self.options = options
         self.steps: dict[int, list[str]] = {}
         self.failing: set[int] = set()
+        self.waiting: set[int] = set()
+        """The keys whose calls of a ``def`` raise ``Retry`` for an hour."""
         self.recovered: set[int] = set()
         """The keys whose later calls of a ``def`` take no time."""
         self.computing: set[int] = set()
@@ -183,22 +187,31 @@ class Fleet:
             return len(conn.execute(select(incidents.c.kind)).all())
 
     async def incidents(self) -> list[dict[str, Any]]:
-        transport = httpx.ASGITransport(self.web.landed.asgi(auth=lambda _: Operator("ann")))
-        async with httpx.AsyncClient(transport=transport, base_url="https://localhost") as client:
+        async with self._open_dashboard() as client:
             return (await client.get("/api/incidents")).json()["incidents"]
+
+    async def post(self, path: str, **body: Any) -> None:
+        """Act as an operator."""
+        async with self._open_dashboard() as client:
+            (
+                await client.post(f"/api/{path}", json={"reason": "checked", **body})
+            ).raise_for_status()
+
+    async def resolve(self, incident: dict[str, Any], action: str) -> None:
+        await self.post(f"incidents/{incident['id']}", action=action, version=incident["version"])
+
+    def _open_dashboard(self) -> httpx.AsyncClient:
+        transport = httpx.ASGITransport(self.web.landed.asgi(auth=lambda _: Operator("ann")))
+        return httpx.AsyncClient(transport=transport, base_url="https://localhost")
 
 
 @pytest.fixture(params=["sqlite", "postgres"])
-def simulate(
-    request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch
-) -> Callable[..., None]:
+def simulate(request: pytest.FixtureRequest) -> Callable[..., None]:
     """Return a function that runs a scenario in virtual time.
 
     Its keywords are ``tenants``, the ``pool_size`` of a ``worker_engine``, and any job option except
     ``atomic``.
     """
-    # The thread that earlier tests have started would compare virtual deadlines with the real clock.
-    monkeypatch.setattr(deadlines, "_WATCHDOG", deadlines._Watchdog())
     cluster = request.getfixturevalue("postgres_cluster") if request.param == "postgres" else None
 
     def run(scenario: Callable[[Fleet], Awaitable[None]], **options: Any) -> None:

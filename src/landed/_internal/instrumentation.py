@@ -13,6 +13,7 @@ from typing import Any, Final, Protocol
 
 from landed._internal.config import prepare_error
 from landed._internal.errors import import_optional
+from landed._internal.task_errors import Retry
 
 # --- The callback for instrumentation events.
 
@@ -146,6 +147,9 @@ def _record_span(
 
         try:
             yield update
+        except Retry:
+            update(outcome="deferred")
+            raise
         except Exception as e:
             # OpenTelemetry would record the whole text of each cause, with a statement's parameters.
             texts = {

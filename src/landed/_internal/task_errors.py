@@ -3,8 +3,10 @@
 # Annotations are not postponed, because they would be resolved in the package of `exported_from`.
 
 from collections.abc import Mapping, Sequence
+from datetime import datetime, timedelta
 from typing import Self
 
+from landed._internal.durations import parse_delay, parse_duration
 from landed._internal.errors import ConfigurationError, LandedError, Outcome, RetryAction
 from landed._internal.exports import exported_from
 
@@ -13,6 +15,35 @@ class HandlingError(LandedError):
     """The base class for errors in event handling, effects, jobs and operator actions."""
 
     outcome = Outcome.REJECTED
+
+
+@exported_from("landed")
+class Retry(Exception):  # noqa: N818  # an instruction, and no error
+    """Raise it in a job, a handler or a ``done`` function to roll back, and to run again later.
+
+    It uses no retry, logs no error and opens no incident. That holds for a day after the task's first
+    ``Retry``. From then on it counts as a failure, so that nothing waits unnoticed.
+    With ``atomic=False``, the function's own commits remain.
+
+    Args:
+        after: A ``timedelta`` or seconds, 0 or more, or a ``datetime`` with a time zone. The wait is at
+            least one second.
+
+    Raises:
+        ConfigurationError: ``after`` is negative, or has no time zone.
+    """
+
+    def __init__(self, *, after: datetime | timedelta | float) -> None:
+        self.after = parse_delay("Retry", "after", after)
+        if isinstance(self.after, timedelta):
+            parse_duration("Retry", "after", after)
+        super().__init__(
+            f"Retry(after={self.after}) was raised. It delays only a job, a handler or a done function."
+        )
+
+
+class MissingTaskError(Exception):
+    """This release cannot import or call the function that a shared job was asked to call. Another one may."""
 
 
 class MisuseError(ConfigurationError):

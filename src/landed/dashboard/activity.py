@@ -172,7 +172,7 @@ def _format_item(item: Item) -> Json:
     return {
         "id": str(item.position.id),
         "subject": format_subject(item.subject, item.tenant),
-        "function": item.function and display_name(item.function),
+        "function": item.task_path or (item.function and display_name(item.function)),
         "at": format_iso_time(item.position.at_us),
         "due_at": format_iso_time(item.due_us),
         "is_contradicted": item.is_contradicted,

@@ -270,7 +270,8 @@ def _load_states(db: AppConnection, rows: Sequence[Row[Any]]) -> Mapping[UUID, _
             .order_by(attempts.c.attempt_no)
         )
     }
-    for effect in sorted(views(conn, list(state_by_id)), key=lambda effect: effect.created_at):
+    caused_effects = views(conn, list(state_by_id), with_small_results=True)
+    for effect in sorted(caused_effects, key=lambda effect: effect.created_at):
         id = effect.effect_id
         _add_effect_state(state_by_id[id], effect, timelines[id].subject, last_attempts.get(id))
     return progress
@@ -292,6 +293,8 @@ def _add_effect_state(
     if effect.state in TERMINAL:
         # Timelines hold no payloads. In development the result is useful, so it is added here.
         result = (if_readable(effect.result) or b"").decode(errors="replace")[:200]
+        if effect.has_large_result:
+            result = "(too large to show)"
         if result:
             progress.lines.append(
                 TimelineEntry(effect.finished_at, "The effect returned a result", result)

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
-from functools import partial
+from functools import partial, reduce
+from itertools import accumulate
+from operator import add
 from typing import Any, Final
 
 from sqlalchemy import (
@@ -43,6 +45,7 @@ PLAIN: Final = "no key"
 """The label for unencrypted payloads."""
 BATCH: Final = 200
 """Rows per transaction, few enough not to block other writers."""
+_BATCH_BYTES: Final = 16 * 1024 * 1024
 
 
 def count_by_key(conn: Connection, metadata: MetaData) -> Counter[str]:
@@ -93,12 +96,15 @@ def _reencrypt_batch(
     Return the number of rows and the last row's primary key, or ``(0, None)`` if no rows are left.
     """
     ids = list(table.primary_key.columns)
-    # Lock the rows, so that a concurrently erased payload is not written back.
-    query = select(*ids, *columns).order_by(*ids).limit(BATCH).with_for_update()
+    query = select(*ids, *columns).where(or_(*map(_has_old_key, columns))).order_by(*ids)
     if last_id:
         after = [literal(value, id.type) for value, id in zip(last_id, ids, strict=True)]
         query = query.where(tuple_(*ids) > tuple_(*after))
-    rows = db.conn.execute(query.where(or_(*map(_has_old_key, columns)))).all()
+    size = reduce(add, (func.coalesce(func.length(column), 0) for column in columns))
+    totals = accumulate(db.conn.scalars(query.with_only_columns(size).limit(BATCH)).all())
+    count = max(1, sum(total <= _BATCH_BYTES for total in totals))
+    # Lock the rows, so that a concurrently erased payload is not written back.
+    rows = db.conn.execute(query.limit(count).with_for_update()).all()
     if not rows:
         return 0, None
     id_parameters = [bindparam(f"its_{id.name}", type_=id.type) for id in ids]

@@ -281,6 +281,7 @@ def _task_columns() -> list[Column[Any]]:
         string("kind"),
         string("function"),
         string("key", nullable=True),
+        # The type of its event, effect, message or incident, or the path of a task of django.tasks.
         string("type", nullable=True),
         payload("body"),
         # Set if the same key can be enqueued again. Such a task leaves a marker.
@@ -310,6 +311,8 @@ tasks: Final = Table(
     time("triggered_at", nullable=True),
     # The end of the Retry-After of an effect's last response, which Try now does not shorten.
     time("retry_after_until", nullable=True),
+    # Its first Retry since it was enqueued, rescheduled, or retried by an operator.
+    time("waiting_since", nullable=True),
     # How often it was claimed, and not released before its start.
     number("claims", default=0),
     # The runs that a database outage, a conflict of transactions or a shutdown has ended. They use no retry.
@@ -802,8 +805,11 @@ workers: Final = Table(
     time("started_at"),
     time("seen_at"),
     string("queues"),
+    # The names of the jobs, handlers and done functions that it runs, as JSON.
+    string("functions", default="[]"),
+    Column("has_stopped", Boolean, nullable=False, server_default=false()),
 )
-"""The heartbeat of each running worker. It is displayed, and keeps a migration that needs a stop from starting."""
+"""The heartbeat of each worker. It shows which functions are served, and keeps a migration that needs a stop from starting."""
 
 
 queues: Final = Table(

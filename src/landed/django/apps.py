@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import logging
 import os
+import sys
 from collections.abc import Iterator
 from contextlib import suppress
 from typing import Any, Final
@@ -14,7 +15,7 @@ from django.core import checks
 from django.db import DEFAULT_DB_ALIAS, connections, router
 from django.db.models.signals import post_migrate
 from django.urls import NoReverseMatch, Resolver404, resolve, reverse
-from django.utils.module_loading import autodiscover_modules
+from django.utils.module_loading import autodiscover_modules, import_string
 
 from landed._internal.errors import ConfigurationError
 from landed._internal.sqlite_files import check_mount
@@ -39,13 +40,27 @@ class LandedConfig(AppConfig):  # type: ignore[misc]
     verbose_name = "Landed"
 
     def ready(self) -> None:
-        """Register the checks and the table creation hook, and import the ``effects`` modules."""
+        """Register the checks and the table creation hook, and the jobs of ``effects`` modules and ``TASKS``."""
         checks.register(check_applications, "landed")
         checks.register(check_middleware, "landed")
         checks.register(check_deployment, "landed", deploy=True)
         logging.getLogger("django.request").addFilter(_explain_not_found)
         post_migrate.connect(_create_without_migrations, sender=self)
         autodiscover_modules("effects")
+        _register_task_backends()
+
+
+def _register_task_backends() -> None:
+    backends = getattr(settings, "TASKS", None)
+    # On Django 5.2, a project may use this name for something else.
+    for alias, params in backends.items() if isinstance(backends, dict) else ():
+        try:
+            backend = import_string(params["BACKEND"])
+        except (ImportError, KeyError, TypeError):  # Django reports it when the backend is used
+            continue
+        module = sys.modules.get("landed.django.backend")
+        if module is not None and issubclass(backend, module.Backend):
+            backend(alias, params).register_jobs()
 
 
 def default_application() -> Any:

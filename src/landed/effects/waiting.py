@@ -58,7 +58,7 @@ async def wait_for_effect(
 
     def read(db: AppConnection) -> tuple[EffectView, bool]:
         nonlocal age_s
-        effect = view_by_key(db, *identity)
+        effect = view_by_key(db, *identity, with_result=True)
         if effect is None:
             raise LookupError(
                 f"{identity[1]} has no committed effect with the key {identity[2]!r}. Commit the "

@@ -3,7 +3,7 @@
 # No deferred annotations, because FastAPI could not resolve those of nested functions.
 
 import asyncio
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator, Callable, Iterable
 from contextlib import asynccontextmanager
 from datetime import timedelta
 from functools import partial
@@ -20,6 +20,7 @@ from landed.frameworks.fastapi.keys import describe_keys
 from landed.frameworks.fastapi.middleware import OnceMiddleware
 from landed.frameworks.fastapi.routes import check_app
 from landed.ops.monitoring import probes
+from landed.worker.definitions.queues import ALL_QUEUES, QueueSelection
 from landed.worker.definitions.signatures import parse_seconds
 
 _PATH: Final = "/landed"
@@ -31,6 +32,8 @@ def install(
     *,
     auth: Callable[[Request], object] | None = None,
     worker: bool = True,
+    queues: Iterable[str] | None = None,
+    except_queues: Iterable[str] = (),
     grace: timedelta | float | None = None,
 ) -> None:
     """Add Landed to a FastAPI application. Call it once for each application, including mounted ones.
@@ -45,12 +48,15 @@ def install(
             denies it. It may be async, or raise ``HTTPException``, but it is not a dependency.
             Without it, the dashboard is closed.
         worker: Run handlers, jobs and effects in this process. Use ``False`` with a separate worker.
+        queues: The queues of that worker, as in ``landed worker --queues``. Defaults to all.
+        except_queues: The queues that it leaves to other workers, as in ``--except``. Under ``landed dev``,
+            it runs all queues regardless of both options.
         grace: How long that worker waits for running work at shutdown, as a ``timedelta`` or seconds, 0 or
             more. By default, atomic functions get 10 seconds, an effect gets its timeout, and a function
             with ``atomic=False`` gets up to 60 seconds.
 
     Raises:
-        ConfigurationError: An argument is invalid, or ``grace`` is combined with ``worker=False``.
+        ConfigurationError: An argument is invalid, or an option of the worker is combined with ``worker=False``.
     """
     check_auth(auth)
     if not isinstance(app, FastAPI):
@@ -63,8 +69,15 @@ def install(
             "install: grace= applies to the worker in this process, which worker=False disables. "
             f"Remove it, and run `landed worker --grace {grace_s:g}`."
         )
+    selection = QueueSelection.parse("install", queues, except_queues)
+    if selection != ALL_QUEUES and not worker:
+        raise ConfigurationError(
+            "install: queues= and except_queues= apply to the worker in this process, which worker=False "
+            "disables. Remove them, and pass --queues or --except to `landed worker`."
+        )
 
     def configure_worker() -> None:
+        landed._resources.queues = selection
         landed._resources.has_worker = worker
         landed._resources.grace_s = grace_s
 

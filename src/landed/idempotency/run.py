@@ -12,8 +12,8 @@ import inspect
 import json
 import logging
 import time
-from collections.abc import Callable, Mapping
-from contextlib import suppress
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager, suppress
 from typing import Any, Final
 from weakref import WeakKeyDictionary
 
@@ -28,7 +28,7 @@ from landed._internal.annotations import resolve_annotation, signature_of, undef
 from landed._internal.config import prepare_error
 from landed._internal.errors import PROBLEM_TYPE, ConfigurationError, KeyProblem, Rejected
 from landed._internal.rejections import as_subclass, subclass_name
-from landed._internal.task_errors import NotInTransactionError
+from landed._internal.task_errors import NotInTransactionError, Retry
 from landed.db.commit_guard import CommitGuard, is_guarded
 from landed.db.connection import connecting
 from landed.db.database import restart_as_read_committed
@@ -122,6 +122,18 @@ class KeyedCall:
                 with suppress(DBAPIError), self.store.using(conn):
                     end_stuck_sessions(conn)
             raise
+
+    @contextmanager
+    def running(self) -> Iterator[None]:
+        """Surround the call of the function."""
+        try:
+            with in_managed_transaction():
+                yield
+        except Retry as e:
+            raise ConfigurationError(
+                f"{self.name} raised Retry, but landed.run cannot wait, so nothing is saved. Raise "
+                "Rejected(..., retryable=True) to have the client retry, or enqueue a job that waits."
+            ) from e
 
     def store_value(self, conn: Connection, value: object) -> Any:
         """Add the function's value to its transaction, and return it as a retry will receive it."""
@@ -376,7 +388,7 @@ def run_in_session(call: KeyedCall, session: Session, *, is_async: bool = False)
         if call.take(conn, sleep):
             with (
                 CommitGuard(conn, session, fixes=_FIXES, is_single_engine=True),
-                in_managed_transaction(),
+                call.running(),
             ):
                 value = call.invoke()
                 if is_async and inspect.isawaitable(value):

@@ -65,7 +65,7 @@ from landed.effects.store.restores import find_suspect_period
 from landed.ops.timeline import find_related
 from landed.worker.store import claims, subscriptions
 from landed.worker.store.incidents import IS_OPEN
-from landed.worker.store.tasks import HANDLE_QUEUE, all_tasks, queue_of
+from landed.worker.store.tasks import HANDLE_QUEUE, all_tasks, queue_of, task_path_of
 
 PAGE_SIZE: Final = 50
 COUNT_MAX: Final = 10_000
@@ -206,9 +206,11 @@ class Item:
     state: str
     function: str | None
     """``None`` for an event that reached no handler."""
+    task_path: str | None = None
+    """The name to show for a task of ``django.tasks``. Filters use its shared job."""
     subject: str
     detail: str
-    """The event's type, the effect's API or the message's order key."""
+    """The event's type, the effect's API, the message's order key or the task's shared job."""
     tenant: str | None
     attempts: int = 0
     due_us: int | None = None
@@ -548,12 +550,13 @@ class Activity:
             state = "retrying"
         subject = str(row.cause_id)
         detail = row.type
+        task_path = task_path_of(row.kind, row.type)
         if row.kind == "message":
             subject = row.type
             detail = f"key {row.order_key}" if row.order_key else ""
         elif row.kind == "job":
-            subject = subscriptions.format_key(self._prefixes, row.function, row.key)
-            detail = ""
+            subject = subscriptions.format_key(self._prefixes, task_path or row.function, row.key)
+            detail = row.function if task_path else ""
         elif row.kind == "handler" and cause is not None:
             subject = cause.subject or cause.event_id or subject
         elif row.kind == "done" and cause is not None:
@@ -572,6 +575,7 @@ class Activity:
             kind=_KIND_OF_TASK[row.kind],
             state=state,
             function=row.function,
+            task_path=task_path,
             subject=subject,
             detail=detail,
             tenant=row.tenant,

@@ -20,6 +20,7 @@ from landed.effects.store.next_step import NextStep, can_look_up, next_step
 from landed.effects.store.records import EffectView, effect_queue
 from landed.worker.store import pauses, subscriptions
 from landed.worker.store.blocking import HAS_PREDECESSOR
+from landed.worker.store.tasks import task_path_of
 
 OPERATOR_DECIDES: Final = "an operator decides"
 _BEHIND_KEY: Final = "it waits for earlier work with its order key"
@@ -60,7 +61,9 @@ class StateReader:
 
     def describe_task(self, entry: RowMapping, attempts: Sequence[RowMapping]) -> PresentState:
         """Return the state of a job, a handler, a ``done`` function or a message."""
-        name = subscriptions.display_name(entry["function"])
+        name = task_path_of(entry["kind"], entry["type"]) or subscriptions.display_name(
+            entry["function"]
+        )
         error = entry["last_error"] or (format_response(attempts[-1]) if attempts else "")
         if entry["last_error"] and entry["error_location"]:
             error += f" ({entry['error_location']})"

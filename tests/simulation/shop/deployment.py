@@ -106,7 +106,7 @@ class Deployment:
         except ConfigurationError:
             await self._clean_up(process)
             raise
-        process.worker = shop.landed.worker(grace=app.grace)
+        process.worker = shop.landed.worker(grace=app.grace, **app.selection)
         process.worker.poll_s = POLL_S
         process.running = self.machine.spawn(host, process.worker.run(), urgent=False)
         self.live.insert(position, process)

@@ -18,6 +18,7 @@ from tests.simulation.shop.outages import (
     add_replayed_refusals,
     add_superseded_writes,
 )
+from tests.simulation.shop.queues import add_queue_and_waits
 from tests.simulation.shop.routine import add_routine_events, create_ordinary_day
 from tests.simulation.shop.scenario import (
     App,
@@ -82,7 +83,7 @@ def generate(seed: int) -> Scenario:
         scenario = add_routine_events(scenario, rng)
     scenario = add_database_outage(add_refused_repeats(scenario))
     scenario = add_conflicts(add_superseded_writes(add_replayed_refusals(scenario)))
-    return add_failing_schedule(add_top_ups(add_impatient_operator(scenario)))
+    return add_queue_and_waits(add_failing_schedule(add_top_ups(add_impatient_operator(scenario))))
 
 
 def _add_batches(scenario: Scenario) -> Scenario:

@@ -10,7 +10,7 @@ from itertools import combinations, pairwise, product
 from math import inf
 from typing import Any, Final
 
-from tests.simulation.shop import conflicts, impatience, schedules, transitions
+from tests.simulation.shop import conflicts, impatience, queues, schedules, transitions
 from tests.simulation.shop.deployment import Deployment
 from tests.simulation.shop.history import Fact, Work
 from tests.simulation.shop.scenario import Order
@@ -23,6 +23,9 @@ INVARIANTS: Final = {
     "released_events_add_up": "Released events about one object run one at a time, each with its own id",
     "failed_ticks_do_not_pile_up": "After an outage, a job without a `tick` makes up for all failed ticks with one run",
     "schedule_never_stops": "A run that is parked, hangs or has a long backoff does not stop its schedule",
+    "queue_selects_workers": "A job runs only in a worker that serves its queue",
+    "unserved_queue_is_reported": "A function that no worker serves has one incident, but neither during a deploy nor after its worker has returned",
+    "retry_only_waits": "After `Retry`, a task waits for its time, uses no retry and has no incident",
     "request_commits_once": "An idempotent function commits at most once per key",
     "request_outlasts_an_outage": "After a short outage of the database, a retry under `once` gets the route's response, and no incident opens",
     "task_commits_once": "A handler, job or done function commits once, plus once per replay",
@@ -160,6 +163,15 @@ class Oracle:
     def _schedule_never_stops(self) -> Iterator[str]:
         return schedules.find_stops(self._history, self._deployment.skips_ended_s)
 
+    def _queue_selects_workers(self) -> Iterator[str]:
+        return queues.find_wrong_workers(self._history, self._deployment.processes)
+
+    def _unserved_queue_is_reported(self) -> Iterator[str]:
+        return queues.find_wrong_incidents(self._history)
+
+    def _retry_only_waits(self) -> Iterator[str]:
+        return queues.find_wrong_waits(self._history)
+
     def _request_commits_once(self) -> Iterator[str]:
         counts = Counter((fact.work, fact.key) for fact in self._find("requested"))
         yield from (f"{key} committed {count} times" for key, count in counts.items() if count > 1)
@@ -265,6 +277,11 @@ class Oracle:
         # A cancellation or an expected refusal leaves nothing to retry, so it need not await the deadline.
         stops = [fact for fact in self._find("cancelled", work) if not fact.result]
         stops += [fact for fact in self._find("rejected", work) if fact.is_expected]
+        # So does the last attempt that `retries` allows, unless a lookup may still find the result.
+        for function in filter(None, (app.get(work.function) for app in releases)):
+            if "retries" in function.options and not function.lookup:
+                calls = self._find("called", work, with_lost=True)[function.options["retries"] :]
+                stops += [call for call in calls if call.fault != "raise"]
         is_over = min([enqueued.deadline_s, *(fact.at_s for fact in stops)]) <= at_s
         return is_tolerant and is_over and self._has_begun(work)
 

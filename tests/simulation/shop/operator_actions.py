@@ -6,7 +6,7 @@ import json
 import re
 from typing import Any, Final
 
-from tests.simulation.shop import conflicts
+from tests.simulation.shop import conflicts, queues
 from tests.simulation.shop.deployment import Deployment
 from tests.simulation.shop.history import Work
 from tests.simulation.shop.scenario import Operate
@@ -46,7 +46,14 @@ _PREFERRED: Final = (
     *("acknowledge", "accept", "discard", "reject"),
 )
 FINAL_STATES: Final = ("succeeded", "cancelled", "rejected", "given_up", "ignored")
-_NO_TASK: Final = ("quarantined", "conflict", "erased_conflict", "lost_events", "stopped")
+_NO_TASK: Final = (
+    "quarantined",
+    "conflict",
+    "erased_conflict",
+    "lost_events",
+    "stopped",
+    "unserved",
+)
 _FUNCTION: Final = re.compile(r"\b([edjht]\d+)(?:_\d+)?\b")
 _ITEM: Final = re.compile(r"\bi(\d+)\b")
 _HANDLE: Final = re.compile(r"(?:job|effect)_[0-9a-f]+|[0-9a-f]{64}|[0-9a-f]{8}-[0-9a-f-]{27}")
@@ -105,6 +112,9 @@ class Operator:
     async def incidents(self) -> list[Json]:
         """Return the open incidents, each with its ``works`` and ``members``, and record what they say."""
         incidents = await self._pages("incidents", "incidents", "after")
+        if (app := self._deployment.app).get(queues.JOB):
+            count = sum(one["kind"] == "unserved" for one in incidents)
+            self._history.record("listed_unserved", count=count, selection=app.selection)
         for incident in incidents:
             if incident["kind"] == "unknown_request":
                 self._history.record("shown_request", summary=incident["summary"])

@@ -101,6 +101,8 @@ class App(Data):
     """That source also has a handler that reads, changes and writes one object."""
     summary: dict[str, Any] | None = None
     """The options of a job without a ``tick``. See ``schedules.py``."""
+    selection: dict[str, list[str]] = field(default_factory=dict)
+    """The queues of its workers, as arguments of ``worker``. See ``queues.py``."""
 
     def get(self, id: str) -> Function | None:
         return next((one for one in self.functions if one.id == id), None)

@@ -19,9 +19,11 @@ from typing import Any, Final, NamedTuple
 
 import httpx
 
+from landed import Retry
 from landed.outbox import Delivered, NotDelivered, OutgoingMessage
 from tests.simulation.shop.history import Fact, History, Work
 from tests.simulation.shop.machine import Machine
+from tests.simulation.shop.queues import WAIT_S
 from tests.simulation.shop.senders import Senders
 
 KEY_TTL_S: Final = 3600
@@ -101,12 +103,14 @@ class World:
     def begin(self, work: Work, **details: Any) -> str | None:
         """Record that a function was called, and return the fault that it must pass to ``trigger_fault``."""
         fault = self.next_fault(work.function)
-        self._history.record("called", work, fault=fault, **details)
+        self._history.record("called", work, fault=fault, host=self._machine.host.name, **details)
         return fault
 
     def trigger_fault(self, work: Work, fault: str | None) -> None:
         if fault == "kill":
             self._machine.die()
+        if fault == "wait":
+            raise Retry(after=WAIT_S)
         if fault in ("raise", "commit"):
             raise KeyError(work.customer)  # errors quote personal data
 

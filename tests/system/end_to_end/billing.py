@@ -49,6 +49,7 @@ from landed.ops.worker import Worker, create_loops
 from landed.outbox import Delivered, OutgoingMessage
 from landed.providers import CloudEvents
 from landed.testing import FaultyApi
+from landed.worker.definitions.queues import QueueSelection
 from landed.worker.dispatch.context import WorkerContext, WorkerSettings
 from tests.support.databases import APP_NAME, DIGEST_KEY, AppDb
 from tests.support.internals import effects, receipts
@@ -117,7 +118,9 @@ async def run_worker(landed: Landed, *queues: str) -> int:
         worker_settings=_AT_ONCE,
     )
     return await Worker(
-        create_loops(context, queues=queues or None), context.database, on_event=runtime.on_event
+        create_loops(context, queues=QueueSelection(queues or None)),
+        context.database,
+        on_event=runtime.on_event,
     ).run_until_idle()
 
 

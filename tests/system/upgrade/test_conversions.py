@@ -108,6 +108,7 @@ async def check_records(site, left) -> None:
     assert re.fullmatch(r"leftovers.py:\d+", first["buggy"].error_location or "")
     assert "leftovers.py" not in first["buggy"].error
     assert "deferred" in {row.outcome for row in rows}
+    assert (await site.effects["twice"].get(1)).value == {}
     assert {row.error_code for row in rows} == {None, "PermissionError"}
     reasons = await site.transact(
         lambda db: db.conn.scalars(select(tables.quarantine.c.reason)).all()

@@ -39,6 +39,12 @@ ALTER TABLE landed.landed_tasks ADD COLUMN interruptions BIGINT DEFAULT 0 NOT NU
 
 ALTER TABLE landed.landed_tasks ADD COLUMN retry_after_until BIGINT;
 
+ALTER TABLE landed.landed_tasks ADD COLUMN waiting_since BIGINT;
+
+ALTER TABLE landed.landed_workers ADD COLUMN functions TEXT DEFAULT '[]' NOT NULL;
+
+ALTER TABLE landed.landed_workers ADD COLUMN has_stopped BOOLEAN DEFAULT false NOT NULL;
+
 ALTER TABLE landed.landed_finished_tasks ADD COLUMN lost_workers BIGINT DEFAULT 0 NOT NULL;
 
 ALTER TABLE landed.landed_attempts ADD COLUMN request_digest BYTEA;
@@ -359,7 +365,8 @@ BEGIN
         subject := CASE WHEN FOUND THEN row_to_json(receipt) END;
       ELSIF claimed.kind IN ('effect', 'done') THEN
         SELECT * INTO effect FROM landed.landed_effects e
-        WHERE e.effect_id = CASE claimed.kind WHEN 'effect' THEN claimed.task_id ELSE claimed.cause_id END;
+        WHERE e.effect_id = CASE claimed.kind WHEN 'effect' THEN claimed.task_id ELSE claimed.cause_id END
+          AND coalesce(length(e.result), 0) <= 131072;  -- a larger one is read when its task starts
         subject_payload := effect.payload;
         effect.payload := NULL;
         subject := CASE WHEN FOUND THEN row_to_json(effect) END;

@@ -12,14 +12,14 @@ CREATE TEMP TABLE landed_running AS SELECT host, pid FROM main.landed_workers WH
 CREATE TEMP TABLE landed_check (
     workers CONSTRAINT "Landed's schema version 3 needs all processes stopped, but workers are running. Nothing was changed. Back up the database, stop all processes, migrate, and then start them. A killed worker counts for 60 s." CHECK (workers = 0),
     version CONSTRAINT "This script needs Landed's schema version 2. Nothing was changed." CHECK (version IS 2),
-    indexes CONSTRAINT "Drop your own indexes on the columns api_ref and result_digest of landed_effects first." CHECK (indexes = 0),
+    indexes CONSTRAINT "Drop your own indexes on the columns api_ref, result and result_digest of landed_effects first." CHECK (indexes = 0),
     is_complete CONSTRAINT "A statement has failed. Nothing was changed." CHECK (is_complete)
 );
 
 CREATE TEMP TABLE landed_found AS
 SELECT (SELECT count(*) FROM temp.landed_running) AS workers, max(version) AS version, (
   SELECT count(*) FROM main.sqlite_master
-  WHERE type = 'index' AND tbl_name = 'landed_effects' AND (instr(lower(sql), 'api_ref') OR instr(lower(sql), 'result_digest'))
+  WHERE type = 'index' AND tbl_name = 'landed_effects' AND (instr(lower(sql), 'api_ref') OR instr(lower(sql), 'result'))
 ) AS indexes FROM main.landed_migrations WHERE tables = 'core';
 
 SELECT 'Running: ' || host || ' (pid ' || pid || ')' FROM temp.landed_running;
@@ -42,6 +42,12 @@ ALTER TABLE main.landed_tasks ADD COLUMN interruptions BIGINT DEFAULT 0 NOT NULL
 
 ALTER TABLE main.landed_tasks ADD COLUMN retry_after_until BIGINT;
 
+ALTER TABLE main.landed_tasks ADD COLUMN waiting_since BIGINT;
+
+ALTER TABLE main.landed_workers ADD COLUMN functions TEXT DEFAULT '[]' NOT NULL;
+
+ALTER TABLE main.landed_workers ADD COLUMN has_stopped BOOLEAN DEFAULT 0 NOT NULL;
+
 ALTER TABLE main.landed_finished_tasks ADD COLUMN lost_workers BIGINT DEFAULT 0 NOT NULL;
 
 ALTER TABLE main.landed_attempts ADD COLUMN request_digest BLOB;
@@ -62,6 +68,15 @@ ALTER TABLE main.landed_effects DROP COLUMN api_ref;
 ALTER TABLE main.landed_effects DROP COLUMN result_digest;
 
 ALTER TABLE main.landed_effects ADD COLUMN try_now_at BIGINT;
+
+-- The result becomes the last column, because SQLite reads all pages of a large value to reach a later one.
+ALTER TABLE main.landed_effects ADD COLUMN moved_result BLOB;
+
+UPDATE main.landed_effects SET moved_result = result, result = NULL WHERE result IS NOT NULL;
+
+ALTER TABLE main.landed_effects DROP COLUMN result;
+
+ALTER TABLE main.landed_effects RENAME COLUMN moved_result TO result;
 
 PRAGMA writable_schema = OFF;
 

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import partial
 
 from landed._internal.keys import readable
 from landed._internal.tenants import format_subject
 from landed.db.connection import AppConnection
-from landed.effects.store.records import claimed_views
+from landed.effects.store.records import add_large_result, claimed_views
 from landed.worker.definitions.registry import Handler, Registry
 from landed.worker.execution.loaded_task import HandlerCall
 from landed.worker.execution.loading import CallBuilder
@@ -46,6 +47,7 @@ def load_results(
             subject=subject,
             key=effect.effect_key,
             span={"key": subject, "effect": row.cause_id},
+            read_argument=partial(add_large_result, effect) if effect.has_large_result else None,
         )
 
     return build

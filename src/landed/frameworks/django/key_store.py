@@ -19,7 +19,6 @@ from landed.idempotency.key_store import KeyStore, Work, reporting_outages
 from landed.idempotency.run import KeyedCall
 from landed.idempotency.tables import ensure_tables, remember_tables
 from landed.worker.runtime import Runtime
-from landed.worker.transaction.sessions import in_managed_transaction
 
 T = TypeVar("T")
 
@@ -56,7 +55,7 @@ class DjangoKeyStore(KeyStore):
         return result
 
     def _invoke(self, call: KeyedCall) -> Any:
-        with in_managed_transaction():
+        with call.running():
             value = call.invoke()
         if transaction.get_rollback(self._alias):
             raise ConfigurationError(

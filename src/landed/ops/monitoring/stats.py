@@ -8,11 +8,21 @@ from __future__ import annotations
 import json
 import os
 import socket
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from typing import Any, Final, NamedTuple
 from uuid import UUID
 
-from sqlalchemy import BigInteger, ColumnElement, Select, cast, delete, func, literal_column, select
+from sqlalchemy import (
+    BigInteger,
+    ColumnElement,
+    Select,
+    cast,
+    delete,
+    func,
+    literal_column,
+    select,
+    update,
+)
 
 from landed._internal.instrumentation import EventCallback
 from landed._internal.version import __version__
@@ -23,7 +33,7 @@ from landed.db.tables import stats
 from landed.effects.loops.attempt_runner import EFFECT_OUTCOMES
 from landed.effects.registry import effects_of
 from landed.worker.runtime import Runtime
-from landed.worker.store import counters
+from landed.worker.store import counters, incidents
 from landed.worker.store.counters import ALL_FUNCTIONS, HOUR_S, MINUTE_S, TOTAL
 
 _US: Final = 1_000_000
@@ -67,7 +77,7 @@ def classify_attempt(name: str, fields: Mapping[str, Any]) -> tuple[str, str, st
     match name:
         case "handling.ended" if fields["outcome"] != "skipped":
             outcome = _HANDLER_OUTCOMES.get(fields["outcome"], "failed")
-            return fields["kind"], fields["handler"], outcome
+            return fields["kind"], fields.get("shared_job", fields["handler"]), outcome
         case "attempt.ended" if not fields["was_late"]:  # a late one was counted as recovered
             return "effect", fields["type"], EFFECT_OUTCOMES.get(fields["outcome"], "unknown")
         case "attempt.recovered":
@@ -223,34 +233,49 @@ class WorkerInfo(NamedTuple):
 def workers(db: AppConnection) -> list[WorkerInfo]:
     """Return up to 1,000 workers, the most recently started first."""
     table = tables.workers
-    query = select(table, table.c.seen_at > db.now - ALIVE_S * _US)
-    query = query.where(table.c.seen_at > db.now - _LISTED_S * _US)
-    rows = db.conn.execute(query.order_by(table.c.started_at.desc()).limit(_WORKERS_MAX))
+    columns = table.c[WorkerInfo._fields[:-1]]
+    query = select(*columns, table.c.seen_at > db.now - ALIVE_S * _US)
+    query = query.where(table.c.seen_at > db.now - _LISTED_S * _US, ~table.c.has_stopped)
+    rows: Any = db.conn.execute(query.order_by(table.c.started_at.desc()).limit(_WORKERS_MAX))
     return [
         WorkerInfo(id, host, pid, version, started_at, seen_at, json.loads(names), bool(is_alive))
         for id, host, pid, version, started_at, seen_at, names, is_alive in rows
     ]
 
 
+def served_functions(db: AppConnection, *, within_us: int) -> set[str]:
+    """Return the functions of the workers that were running within this time, even if they have stopped."""
+    table = tables.workers
+    query = select(table.c.functions).where(table.c.seen_at > db.now - within_us).distinct()
+    return {name for names in db.conn.scalars(query) for name in json.loads(names)}
+
+
 class Heartbeat:
     """The row of one running worker in the ``workers`` table."""
 
-    def __init__(self, worker_id: UUID, queue_names: Sequence[str]) -> None:
+    def __init__(
+        self, worker_id: UUID, queue_names: Sequence[str], functions: Collection[str]
+    ) -> None:
         self._id = worker_id
+        self._functions = functions
         self._values = {
             "worker_id": worker_id,
             "host": socket.gethostname(),
             "pid": os.getpid(),
             "version": __version__,
             "queues": json.dumps(list(queue_names)),
+            "functions": json.dumps(sorted(functions)),
         }
         self._is_first = True
 
     def write(self, db: AppConnection) -> None:
-        """Record that the worker is alive. The first call also deletes the rows of dead workers."""
+        """Record that the worker is alive. The first call also deletes old rows, and ends the wait for it."""
         table = tables.workers
         if self._is_first:  # only a start adds a row, so this bounds the table
             db.conn.execute(delete(table).where(table.c.seen_at < db.now - _LISTED_S * _US))
+            incidents.close_subjects(
+                db, self._functions, only=incidents.UNSERVED, note="a worker has started"
+            )
         insert = insert_into(db.conn, table).values(
             started_at=db.now, seen_at=db.now, **self._values
         )
@@ -259,6 +284,7 @@ class Heartbeat:
         )
         self._is_first = False
 
-    def delete(self, db: AppConnection) -> None:
-        """Record that the worker has stopped."""
-        db.conn.execute(delete(tables.workers).where(tables.workers.c.worker_id == self._id))
+    def end(self, db: AppConnection) -> None:
+        """Record that the worker has stopped. Its row remains, because the next one may be starting."""
+        own_row = update(tables.workers).where(tables.workers.c.worker_id == self._id)
+        db.conn.execute(own_row.values(seen_at=db.now, has_stopped=True))

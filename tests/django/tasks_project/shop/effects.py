@@ -1,0 +1,3 @@
+from landed import Landed
+
+landed = Landed("shop")

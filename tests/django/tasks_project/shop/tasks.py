@@ -1,0 +1,69 @@
+import django
+from django.db import connection
+
+from landed import Retry
+from shop.models import Order
+from tests.support.pages import Page
+
+API = "django.tasks" if django.VERSION >= (6, 0) else "django_tasks"
+page = Page("docs/guides/django-tasks.md", Order=Order, __name__=__name__)
+page.placeholders["django.tasks"] = API
+page.run_sync("def archive")
+task, archive = page["task"], page["archive"]
+
+calls = []
+errors = []
+"""The exceptions that the next calls raise, from the last to the first."""
+
+
+def work(state):
+    Order.objects.create(state=state)
+    calls.append(state)
+    if errors:
+        raise errors.pop()
+    return state
+
+
+@task
+def create(state):
+    return work(state)
+
+
+@task
+def create_other(state):
+    return work(state)
+
+
+@task
+async def create_async(state):
+    await Order.objects.acreate(state=state)
+
+
+@task(backend="once", takes_context=True)
+def create_once(context):
+    return work(f"attempt {context.attempt} of {context.task_result.id}")
+
+
+@task(backend="once")
+async def create_once_async(state):
+    await Order.objects.acreate(state=state)
+    if errors:
+        raise errors.pop()
+
+
+@task
+def remember(*args, **kwargs):
+    calls.append((list(args), kwargs))
+
+
+@task
+def remember_connection():
+    Order.objects.count()
+    calls.append(connection.connection)
+
+
+@task
+def wait():
+    calls.append("wait")
+    if len(calls) < 3:
+        raise Retry(after=600)
