@@ -39,6 +39,7 @@ TESTS = [
     "tests/django/test_project.py::test_the_django_projects_webhook_job_and_effect_tests_pass[postgres]",
     "tests/django/test_project.py::test_the_django_projects_webhook_job_and_effect_tests_pass[sqlite-memory]",
     "tests/django/test_project.py::test_the_django_shop_example_passes_its_own_tests",
+    "tests/django/test_tasks.py::test_the_cases_of_the_task_backend_pass[sqlite]",
     "tests/effects/test_storage.py",
     "tests/effects/test_transport.py",
     "tests/fastapi/test_idempotent_routes.py",

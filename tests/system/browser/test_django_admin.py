@@ -49,6 +49,9 @@ viewer = User.objects.create_user("vic", password="secret", is_staff=True)
 viewer.user_permissions.add(Permission.objects.get(codename="view_incident"))
 expire.options(after=timedelta(days=1)).later(8)
 remind.later(7)
+from invoices import render_invoice, send_invoice
+send_invoice.enqueue(21)
+render_invoice.enqueue(22)
 call_command("landed", "worker", "--once", stdout=open("worker.log", "w"))
 store.execute_sync(accounts["42"], open_account, key=Key.shared("open"))
 site = StaticFilesHandler(get_wsgi_application())
@@ -56,11 +59,30 @@ run("127.0.0.1", 0, site, threading=True, on_bind=lambda port: print(port, flush
 """
 
 
+SETTINGS = """
+from shop.settings import *
+TASKS = {"default": {"BACKEND": "landed.django.backend.Backend", "OPTIONS": {"landed": "shop.effects.landed"}}}
+"""
+INVOICES = """
+from django_tasks import task
+
+@task
+def send_invoice(order):
+    raise LookupError(f"Order {order} has no address.")
+
+@task
+def render_invoice(order):
+    raise ValueError("The font is missing.")
+"""
+
+
 @pytest.fixture
 def admin_url(tmp_path: Path) -> Iterator[str]:
     example = str(Path(__file__).parents[3] / "examples/applications/django_shop")
-    environ = {**os.environ, "DJANGO_SETTINGS_MODULE": "shop.settings", "LANDED_DEV": "1"}
-    command = [sys.executable, "-c", f"import sys; sys.path.insert(0, {example!r})\n{SERVER}"]
+    (tmp_path / "task_settings.py").write_text(SETTINGS)
+    (tmp_path / "invoices.py").write_text(INVOICES)
+    environ = {**os.environ, "DJANGO_SETTINGS_MODULE": "task_settings", "LANDED_DEV": "1"}
+    command = [sys.executable, "-c", f"import sys; sys.path[:0] = '.', {example!r}\n{SERVER}"]
     with forked.Popen(command, cwd=tmp_path, env=environ, stdout=subprocess.PIPE) as server:
         try:
             yield f"http://127.0.0.1:{int(server.stdout.readline())}/admin/"
@@ -118,3 +140,17 @@ def test_a_staff_user_can_resolve_an_incident_in_the_django_admin(
     frame.get_by_label("Reason for viewing the state").fill("ticket 8")
     frame.get_by_role("button", name="Show state and fields").click()
     expect(frame.locator(".aggregate .payload")).to_have_text('"Eve"')
+
+
+def test_each_failing_django_task_has_an_incident_under_its_own_name(
+    admin_url: str, visit: Visit
+) -> None:
+    log_in(page := visit(admin_url), "ann")
+    frame = page.frame_locator("iframe")
+    for name, error in (("send_invoice", "has no address"), ("render_invoice", "font is missing")):
+        incident = frame.get_by_role("article").filter(has_text=f"invoices.{name}")
+        expect(incident).to_contain_text(error)
+        expect(incident).not_to_contain_text("django.tasks")
+        expect(incident.get_by_role("button", name="Retry")).to_be_visible()
+    frame.get_by_role("link", name="Activity").click()
+    expect(frame.locator("#items")).to_contain_text("invoices.send_invoice")
