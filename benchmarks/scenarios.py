@@ -119,6 +119,21 @@ def django_jobs(bench: Bench) -> Iterator[Row]:
 
 
 @scenario
+def django_task_backends(bench: Bench) -> Iterator[Row]:
+    """The same @task on Landed's backend and on django-tasks' database backend, without logs."""
+    backend = services.DJANGO_BACKEND.using("--log-format none")
+    sides = {
+        "Landed": (backend, bench.size(1000)),
+        "Landed with atomic": (backend.using(BENCH_ATOMIC="1"), bench.size(1500)),
+        "django-tasks": (services.DJANGO_TASKS.using("--verbosity 0"), bench.size(1000)),
+    }
+    own, atomic, other = drain_services(bench, "job", sides)
+    title = "The same `@task`, one process each"
+    yield Row(title, own["rate"], "django-tasks", other["rate"])
+    yield Row(f"{title}, with `atomic`", atomic["rate"], "django-tasks", other["rate"])
+
+
+@scenario
 def equal_jobs(bench: Bench) -> Iterator[Row]:
     """The same jobs with equal processes and no logs, also beside jobs that commit a key."""
 

@@ -51,6 +51,7 @@ PROCRASTINATE = Setup(
 DJANGO_LANDED = on_django("Landed", f"django landed worker {DJANGO}.with_landed:landed")
 DJANGO_CELERY = on_django("Celery", f"celery --app {DJANGO}.with_celery worker")
 DJANGO_TASKS = on_django("django-tasks", "django db_worker --no-startup-delay")
+DJANGO_BACKEND = on_django("Landed", "django landed worker").using(BENCH_TASK_BACKEND="1")
 
 
 class Service:
@@ -106,7 +107,9 @@ class Service:
         return meter
 
     def _count_workers(self) -> int:
-        return self.deployment.db.execute("SELECT FROM landed.landed_workers").rowcount
+        return self.deployment.db.execute(
+            "SELECT FROM landed.landed_workers WHERE NOT has_stopped"
+        ).rowcount
 
     def _count_ended(self, keys: range) -> int:
         return len(self.deployment.marks("end").keys() & keys)

@@ -11,7 +11,10 @@ MODULES = {"Landed": "with_landed", "Celery": "with_celery", "django-tasks": "wi
 class Producer:
     def open(self) -> None:
         django.setup()
-        self.jobs = import_module(f"{__package__}.{MODULES[os.environ['BENCH_LIBRARY']]}")
+        api = (
+            "django-tasks" if os.environ.get("BENCH_TASK_BACKEND") else os.environ["BENCH_LIBRARY"]
+        )
+        self.jobs = import_module(f"{__package__}.{MODULES[api]}")
         call_command("migrate", verbosity=0)
 
     def enqueue(self, first: int, count: int, kind: str) -> None:

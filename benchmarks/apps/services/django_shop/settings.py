@@ -12,6 +12,12 @@ INSTALLED_APPS = [*LIBRARY_APPS[os.environ["BENCH_LIBRARY"]], __package__]
 SECRET_KEY = "only for the benchmarks"
 DEFAULT_AUTO_FIELD = "django.db.models.BigAutoField"
 TASKS = {"default": {"BACKEND": "django_tasks_db.DatabaseBackend"}}
+if os.environ.get("BENCH_TASK_BACKEND"):
+    options = {
+        "landed": f"{__package__}.with_landed.landed",
+        "atomic": bool(os.environ.get("BENCH_ATOMIC")),
+    }
+    TASKS = {"default": {"BACKEND": "landed.django.backend.Backend", "OPTIONS": options}}
 
 database = conninfo_to_dict(DATABASE_URL)
 DATABASES = {
