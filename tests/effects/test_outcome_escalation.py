@@ -270,8 +270,11 @@ async def test_a_deadline_with_a_done_function_replaces_the_default_limit_of_att
 
 
 @on_sqlite
-@pytest.mark.parametrize("has_lookup", [False, True])
-@pytest.mark.parametrize("end", ["deadline without done", "last retry"])
+@pytest.mark.parametrize(
+    ("end", "has_lookup"),
+    # Without a lookup, the last retry reaches `done`. See test_slow_calls.py.
+    [("deadline without done", False), ("deadline without done", True), ("last retry", True)],
+)
 async def test_an_unknown_outcome_opens_an_incident_when_its_retries_end(app_db, end, has_lookup):
     shop = Shop(app_db)
     send = shop.effect(
