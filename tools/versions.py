@@ -55,6 +55,7 @@ TESTS = [
     "tests/internal/test_http_server.py",
     "tests/outbox/test_outbox.py",
     "tests/project/test_no_patches.py",
+    "tests/project/test_reference.py::test_the_command_reference_gives_types_choices_and_defaults",
     "tests/test_app.py",
     "tests/testing/test_crash_test.py",
     "tests/worker/test_arguments.py",

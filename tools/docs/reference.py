@@ -8,10 +8,12 @@ from __future__ import annotations
 import inspect
 import re
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from enum import EnumType
 from functools import cache
 from importlib import import_module
 from pathlib import Path
-from typing import Any
+from types import UnionType
+from typing import Any, Union, get_args, get_origin, get_type_hints
 
 from tools.docs.diagrams import effect_transitions_table
 from tools.docs.related import related_types
@@ -24,6 +26,7 @@ from landed.ops.triage import incident_text
 
 MARKER = re.compile(r"<!-- generated: (\S+) ?(\S*) -->")
 DOCS = Path(__file__).parents[2] / "docs"
+METAVARS = {str: "TEXT", int: "N", float: "NUMBER", Path: "PATH"}
 HINT = re.compile(r"^> .*`make docs`.*\n", re.MULTILINE)  # for readers of the Markdown file
 
 
@@ -170,7 +173,7 @@ def commands() -> str:
         parts.append(f"{'#' * (path.count(' ') + 1)} {path}")
         params = [param for param in command.params if not getattr(param, "hidden", False)]
         if not hasattr(command, "list_commands"):
-            usage = [parameter_name(p) for p in params if p.param_type_name == "argument"]
+            usage = [argument_name(p) for p in params if p.param_type_name == "argument"]
             parts.append(f"```\n{' '.join([path, *usage])} [OPTIONS]\n```")
         for paragraph in inspect.cleandoc(command.help).replace("\b\n", "").split("\n\n"):
             line = " ".join(paragraph.split())
@@ -179,24 +182,43 @@ def commands() -> str:
             else:
                 parts.append(prose(line))
         if params:
-            rows = [(f"`{parameter_name(param)}`", describe_parameter(param)) for param in params]
+            rows = [describe_parameter(p, value_type(command, p)) for p in params]
             parts.append(table(("Option", "Description"), rows))
     return "\n\n".join(parts)
 
 
-def parameter_name(param: Any) -> str:
-    if param.param_type_name == "argument":
-        name = param.metavar or param.name.upper()
-        return name if param.required or name.startswith("[") else f"[{name}]"
+def value_type(command: Any, param: Any) -> Any:
+    """Return the type of one value of a parameter, such as ``int`` for ``list[int] | None``.
+
+    It comes from the command's function, because typer's own description changes between releases.
+    """
+    annotation = get_type_hints(inspect.unwrap(command.callback))[param.name]
+    while get_origin(annotation) in (Union, UnionType, list):
+        annotation = get_args(annotation)[0]
+    return annotation
+
+
+def list_choices(kind: Any) -> Sequence[str]:
+    return [member.value for member in kind] if isinstance(kind, EnumType) else get_args(kind)
+
+
+def argument_name(param: Any) -> str:
+    name = param.metavar or param.name.upper()
+    return name if param.required or name.startswith("[") else f"[{name}]"
+
+
+def option_name(param: Any, kind: Any) -> str:
     names = ", ".join([*param.opts, *param.secondary_opts])
-    kind = param.type.name.split()[0].upper()
-    metavar = param.metavar or {"STR": "TEXT", "INT": "N", "FLOAT": "NUMBER"}.get(kind, kind)
-    return names if param.is_flag else f"{names} {metavar}"
+    if param.is_flag:
+        return names
+    return f"{names} {param.metavar or ('CHOICE' if list_choices(kind) else METAVARS[kind])}"
 
 
-def describe_parameter(param: Any) -> str:
+def describe_parameter(param: Any, kind: Any) -> tuple[str, str]:
+    """Return a parameter's name and its description."""
+    name = argument_name(param) if param.param_type_name == "argument" else option_name(param, kind)
     notes = [prose(param.help or "")]
-    if choices := getattr(param.type, "choices", None):
+    if choices := list_choices(kind):
         notes.append("One of " + ", ".join(f"`{choice}`" for choice in choices) + ".")
     default = getattr(param.default, "value", param.default)
     if param.required:
@@ -205,7 +227,7 @@ def describe_parameter(param: Any) -> str:
         notes.append(f"Default: `{default}`.")
     if param.envvar:
         notes.append(f"Environment: `{param.envvar}`.")
-    return " ".join(notes)
+    return f"`{name}`", " ".join(notes)
 
 
 def command_variables() -> str:
