@@ -5,6 +5,7 @@ on:
   push:
     branches: [main]
   pull_request:
+  workflow_call: # release.yml
   schedule:
     - cron: "0 5 * * 1" # a new release of a dependency can break `make test-versions`
 
