@@ -1,0 +1,498 @@
+BEGIN TRANSACTION;
+CREATE TABLE handled (entry text);
+INSERT INTO "handled" VALUES('gift 1: 500');
+INSERT INTO "handled" VALUES('other 1: 100');
+INSERT INTO "handled" VALUES('gift 2: -100');
+CREATE TABLE landed_alerts (
+    group_id TEXT NOT NULL,
+    cause TEXT NOT NULL,
+    raised_at BIGINT DEFAULT 0 NOT NULL,
+    requested_at BIGINT DEFAULT 0 NOT NULL,
+    unpaged_since BIGINT DEFAULT 0 NOT NULL,
+    is_urgent BOOLEAN DEFAULT 0 NOT NULL,
+    PRIMARY KEY (group_id, cause)
+);
+CREATE TABLE landed_attempts (
+    task_id CHAR(32) NOT NULL,
+    attempt_no BIGINT NOT NULL,
+    started_at BIGINT NOT NULL,
+    ended_at BIGINT,
+    worker TEXT NOT NULL,
+    outcome TEXT,
+    request TEXT,
+    response_code TEXT,
+    response_digest BLOB,
+    error TEXT,
+    traceback TEXT,
+    late_outcome TEXT,
+    late_at BIGINT, request_digest BLOB, error_code TEXT, error_location TEXT,
+    PRIMARY KEY (task_id, attempt_no)
+);
+CREATE TABLE landed_audit_log (
+    action_id CHAR(32) NOT NULL,
+    actor TEXT NOT NULL,
+    action TEXT NOT NULL,
+    subject TEXT NOT NULL,
+    reason TEXT NOT NULL,
+    "before" TEXT NOT NULL,
+    "after" TEXT NOT NULL,
+    at BIGINT NOT NULL,
+    PRIMARY KEY (action_id)
+);
+CREATE TABLE landed_contracts (
+    digest BLOB NOT NULL,
+    registration_id CHAR(32) NOT NULL,
+    api TEXT NOT NULL,
+    declaration BLOB NOT NULL,
+    registered_at BIGINT NOT NULL,
+    PRIMARY KEY (digest, registration_id)
+);
+CREATE TABLE landed_effect_causes (
+    effect_id CHAR(32) NOT NULL,
+    cause_kind TEXT NOT NULL,
+    cause_id TEXT NOT NULL,
+    function TEXT,
+    requested_at BIGINT NOT NULL,
+    origin TEXT DEFAULT 'live' NOT NULL,
+    PRIMARY KEY (effect_id, cause_kind, cause_id)
+);
+CREATE TABLE landed_effects (
+    effect_id CHAR(32) NOT NULL,
+    api TEXT NOT NULL,
+    function TEXT NOT NULL,
+    effect_key TEXT,
+    payload BLOB,
+    payload_form TEXT NOT NULL,
+    fingerprint BLOB NOT NULL,
+    idempotency_key CHAR(32) NOT NULL,
+    pinned_key CHAR(32),
+    triggered_at BIGINT,
+    contract_digest BLOB NOT NULL,
+    order_domain TEXT,
+    order_key TEXT,
+    version BIGINT,
+    order_policy TEXT,
+    state TEXT NOT NULL,
+    reason TEXT,
+    certainty TEXT,
+    attempt_no BIGINT DEFAULT 0 NOT NULL,
+    first_unknown_attempt BIGINT,
+    endpoint_digest BLOB,
+    first_started_at BIGINT,
+    last_started_at BIGINT,
+    key_known_since BIGINT,
+    send_deadline BIGINT,
+    not_before BIGINT,
+    not_after BIGINT,
+    is_absence_final BOOLEAN NOT NULL,
+    has_late_success BOOLEAN NOT NULL,
+    is_contradicted BOOLEAN NOT NULL,
+    is_cancel_requested BOOLEAN NOT NULL,
+    awaits_operator BOOLEAN NOT NULL,
+    status_code BIGINT,
+    lookup_count BIGINT DEFAULT 0 NOT NULL,
+    uncounted_attempts BIGINT DEFAULT 0 NOT NULL,
+    supersedes CHAR(32),
+    superseded_by CHAR(32),
+    traceparent TEXT,
+    tenant TEXT,
+    origin TEXT DEFAULT 'live' NOT NULL,
+    created_at BIGINT NOT NULL,
+    finished_at BIGINT,
+    erased_level BIGINT DEFAULT 0 NOT NULL, try_now_at BIGINT, result BLOB,
+    PRIMARY KEY (effect_id),
+    CONSTRAINT landed_effects_key UNIQUE (idempotency_key),
+    CONSTRAINT landed_effects_state CHECK (state IN ('pending','sending','retry','accepted','unknown','parked','confirmed','rejected','fenced','cancelled'))
+);
+CREATE TABLE landed_finished_tasks (
+    task_id CHAR(32) NOT NULL,
+    created_at BIGINT NOT NULL,
+    not_before BIGINT,
+    delay_us BIGINT,
+    attempts BIGINT DEFAULT 0 NOT NULL,
+    order_seq BIGINT,
+    cause_id CHAR(32),
+    kind TEXT NOT NULL,
+    function TEXT NOT NULL,
+    "key" TEXT,
+    type TEXT,
+    body BLOB,
+    arguments_digest BLOB,
+    cause_digest TEXT,
+    order_key TEXT,
+    origin TEXT DEFAULT 'live' NOT NULL,
+    tenant TEXT,
+    state TEXT NOT NULL,
+    finished_at BIGINT NOT NULL,
+    last_error TEXT,
+    proof TEXT, lost_workers BIGINT DEFAULT 0 NOT NULL,
+    PRIMARY KEY (task_id),
+    CONSTRAINT landed_finished_tasks_key UNIQUE (kind, function, "key"),
+    CONSTRAINT landed_finished_tasks_kind CHECK (kind IN ('job','handler','done','message','alert')),
+    CONSTRAINT landed_finished_tasks_state CHECK (state IN ('done','cancelled'))
+);
+INSERT INTO "landed_finished_tasks" VALUES('01a2d92815a773a89b1c2ede360003c0',1798939612583000,NULL,NULL,0,1,'01a2d928159b71f29265c787d8703a09','handler','aggregates.handle/card.added','01a2d928-159b-71f2-9265-c787d8703a09','card.added',NULL,NULL,NULL,'2be10ebded833ba8bf2a8269e7458a46873ffeade036014478a1023f4fb8ccbb','live',NULL,'done',1798939612607000,NULL,NULL,0);
+INSERT INTO "landed_finished_tasks" VALUES('01a2d92815a77f5483dc82d73eade821',1798939612583000,NULL,NULL,0,1,'01a2d928159b73959e0d8c428fd94e7e','handler','aggregates.handle/card.added','01a2d928-159b-7395-9e0d-8c428fd94e7e','card.added',NULL,NULL,NULL,'71c400f32c6a409b9e97ad2d52a542c8faf98920af689a5c8eb67c5641ff58de','live',NULL,'done',1798939612728000,NULL,NULL,0);
+INSERT INTO "landed_finished_tasks" VALUES('01a2d92815a775bf90b8c52704174b44',1798939612583000,NULL,NULL,0,2,'01a2d928159b75e9973d347abcee26a5','handler','aggregates.handle/card.added','01a2d928-159b-75e9-973d-347abcee26a5','card.added',NULL,NULL,NULL,'2be10ebded833ba8bf2a8269e7458a46873ffeade036014478a1023f4fb8ccbb','live',NULL,'done',1798939612813000,NULL,NULL,0);
+CREATE TABLE landed_functions (
+    topic TEXT NOT NULL,
+    function TEXT NOT NULL,
+    shared_name TEXT,
+    lineage TEXT,
+    about TEXT,
+    names TEXT,
+    key_template TEXT,
+    PRIMARY KEY (topic, function)
+);
+INSERT INTO "landed_functions" VALUES('event/aggregates/card.added','aggregates.handle/card.added','aggregates.handle','aggregates.handle',NULL,NULL,NULL);
+CREATE TABLE landed_incidents (
+    incident_id CHAR(32) NOT NULL,
+    kind TEXT NOT NULL,
+    subject_kind TEXT NOT NULL,
+    subject_id TEXT NOT NULL,
+    cause TEXT NOT NULL,
+    severity TEXT NOT NULL,
+    owner TEXT NOT NULL,
+    description TEXT NOT NULL,
+    opened_at BIGINT NOT NULL,
+    state TEXT DEFAULT 'open' NOT NULL,
+    decision_id CHAR(32),
+    closed_by TEXT,
+    closed_at BIGINT,
+    resolution_note TEXT,
+    PRIMARY KEY (incident_id),
+    CONSTRAINT landed_incidents_state CHECK (state IN ('open','retrying','closed'))
+);
+CREATE TABLE landed_lineage (
+    id INTEGER NOT NULL,
+    identity TEXT DEFAULT '{}' NOT NULL,
+    marks BIGINT DEFAULT 0 NOT NULL,
+    marked_at BIGINT NOT NULL,
+    restores TEXT DEFAULT '[]' NOT NULL,
+    restored_at BIGINT DEFAULT 0 NOT NULL,
+    version_floor BIGINT DEFAULT 0 NOT NULL,
+    is_paused BOOLEAN NOT NULL,
+    PRIMARY KEY (id)
+);
+INSERT INTO "landed_lineage" VALUES(1,'{}',8,1798939612883000,'[]',0,0,0);
+CREATE TABLE landed_markers (
+    due_at BIGINT,
+    digest BLOB NOT NULL,
+    fingerprint BLOB NOT NULL,
+    state TEXT NOT NULL,
+    details TEXT,
+    PRIMARY KEY (digest)
+)
+ WITHOUT ROWID;
+CREATE TABLE landed_meta (
+    name TEXT NOT NULL,
+    value TEXT NOT NULL,
+    PRIMARY KEY (name)
+);
+INSERT INTO "landed_meta" VALUES('installation','abbbc67fc44a8e0d7d34b151cead3ddd035e41fee5f6236b44c22bc802aeca24');
+INSERT INTO "landed_meta" VALUES('digest_key','0bce24597558f6e2b7b3eaaace6aa460023a81060afb0ccf3e6b1fb87b4997df');
+INSERT INTO "landed_meta" VALUES('app_name','cards');
+INSERT INTO "landed_meta" VALUES('digest_key_check','9e44a87e698e0a06dbfa8d67d783f3bf439786e1f8c4a1760268d3855cb4fea9');
+INSERT INTO "landed_meta" VALUES('release','{"handler aggregates.handle/card.added":{"module":"tests.db.releases.v0_1_0.cards","role":"event/aggregates/card.added"},"option tenants":{"key":"off"},"source aggregates":{"module":"tests.db.releases.v0_1_0.cards","role":"source"}}');
+INSERT INTO "landed_meta" VALUES('release/f3970d05a4932475a910d7fe06883d25','');
+INSERT INTO "landed_meta" VALUES('feed_cursor/aggregates','{"log":["bb02d724-7a14-4aca-9e3c-2587c6326857",0],"after":215,"newest_ms":1798939612497,"begun":[0,0]}');
+INSERT INTO "landed_meta" VALUES('newest_us','1798939612906000');
+CREATE TABLE landed_migrations (
+	tables TEXT NOT NULL, 
+	version INTEGER NOT NULL, 
+	oldest_compatible INTEGER NOT NULL, 
+	applied_at DATETIME DEFAULT CURRENT_TIMESTAMP, 
+	PRIMARY KEY (tables, version)
+);
+INSERT INTO "landed_migrations" VALUES('core',1,1,'2027-01-03 01:26:51');
+INSERT INTO "landed_migrations" VALUES('core',2,1,'2027-01-03 01:26:51');
+INSERT INTO "landed_migrations" VALUES('core',3,3,'2027-01-03 01:26:51');
+CREATE TABLE landed_order_heads (
+    order_domain TEXT NOT NULL,
+    order_key TEXT NOT NULL,
+    last_seq BIGINT DEFAULT 0 NOT NULL,
+    last_version BIGINT,
+    confirmed_version BIGINT,
+    confirmed_at BIGINT,
+    PRIMARY KEY (order_domain, order_key)
+);
+INSERT INTO "landed_order_heads" VALUES('source:aggregates','df885791647b7ccef19c3d2624a0d53f',2,NULL,NULL,NULL);
+INSERT INTO "landed_order_heads" VALUES('source:aggregates','9873387db138a514fed57cbae817dbe7',1,NULL,NULL,NULL);
+CREATE TABLE landed_page_groups (
+    group_id TEXT NOT NULL,
+    locked_at BIGINT NOT NULL,
+    quiet_until BIGINT DEFAULT 0 NOT NULL,
+    covered_until BIGINT DEFAULT 0 NOT NULL,
+    page_id BIGINT DEFAULT 0 NOT NULL,
+    accepted_by TEXT DEFAULT '' NOT NULL,
+    PRIMARY KEY (group_id)
+);
+CREATE TABLE landed_projection_cursors (
+    name TEXT NOT NULL,
+    revision BIGINT NOT NULL,
+    state TEXT NOT NULL,
+    behind_since BIGINT,
+    checked_at BIGINT NOT NULL,
+    PRIMARY KEY (name)
+);
+INSERT INTO "landed_projection_cursors" VALUES('balances',4,'{"log":["bb02d724-7a14-4aca-9e3c-2587c6326857",0],"version":1,"after":215,"anchor":[7,"2180eed055635d61bba6e55f6f9a5c0c46a4567b17ba5a928e24823fb00d1bf7127466901c5351baa55d6828da6fb104/1/1@1798939612274"],"handled":{"card.added":"46a4567b-17ba-5a92-8e24-823fb00d1bf7"},"skipped":["3ce797a1-1702-5793-b8be-171285a45008"],"events":3,"events_before":0}',NULL,1798939612554000);
+CREATE TABLE landed_projection_versions (
+    projection TEXT NOT NULL,
+    "key" BLOB NOT NULL,
+    version BIGINT NOT NULL,
+    aggregate_id TEXT NOT NULL,
+    tenant TEXT,
+    PRIMARY KEY (projection, "key")
+);
+INSERT INTO "landed_projection_versions" VALUES('balances',X'2180EED055635D61BBA6E55F6F9A5C0C46A4567B17BA5A928E24823FB00D1BF7321B11E592FB519EB060C692DEC77913',2,'gift',NULL);
+INSERT INTO "landed_projection_versions" VALUES('balances',X'2180EED055635D61BBA6E55F6F9A5C0C46A4567B17BA5A928E24823FB00D1BF7127466901C5351BAA55D6828DA6FB104',1,'other',NULL);
+CREATE TABLE landed_quarantine (
+    receipt_id CHAR(32) NOT NULL,
+    reason TEXT NOT NULL,
+    detail TEXT NOT NULL,
+    owner TEXT NOT NULL,
+    opened_at BIGINT NOT NULL,
+    order_key TEXT,
+    order_seq BIGINT,
+    decision TEXT DEFAULT 'open' NOT NULL,
+    decided_by TEXT,
+    decided_at BIGINT,
+    decision_note TEXT, differing_fields TEXT,
+    PRIMARY KEY (receipt_id),
+    CONSTRAINT landed_quarantine_decision CHECK (decision IN ('open','released','rejected'))
+);
+CREATE TABLE landed_queues (
+    queue TEXT NOT NULL,
+    paused_at BIGINT,
+    paused_by TEXT,
+    pause_reason TEXT,
+    checked_at BIGINT,
+    failing_since BIGINT,
+    lag BIGINT,
+    lease_owner TEXT,
+    lease_until BIGINT,
+    holders TEXT,
+    grants TEXT,
+    PRIMARY KEY (queue)
+);
+CREATE TABLE landed_receipt_conflicts (
+    conflict_id CHAR(32) NOT NULL,
+    receipt_id CHAR(32) NOT NULL,
+    fingerprint_form TEXT NOT NULL,
+    fingerprint BLOB NOT NULL,
+    body BLOB,
+    schema_version TEXT,
+    auth_key_id TEXT NOT NULL,
+    received_at BIGINT NOT NULL,
+    PRIMARY KEY (conflict_id),
+    CONSTRAINT landed_conflicts_once UNIQUE (receipt_id, fingerprint)
+);
+CREATE TABLE landed_receipts (
+    receipt_id CHAR(32) NOT NULL,
+    source TEXT NOT NULL,
+    identity_digest BLOB NOT NULL,
+    event_source TEXT,
+    event_id TEXT,
+    identity_rule TEXT NOT NULL,
+    type TEXT NOT NULL,
+    schema_version TEXT,
+    subject TEXT,
+    occurred_at BIGINT,
+    signed_at BIGINT,
+    received_at BIGINT NOT NULL,
+    fingerprint_form TEXT NOT NULL,
+    fingerprint BLOB NOT NULL,
+    size_bytes BIGINT NOT NULL,
+    content_type TEXT,
+    auth_method TEXT NOT NULL,
+    auth_key_id TEXT NOT NULL,
+    auth_result TEXT NOT NULL,
+    transport TEXT NOT NULL,
+    transport_ref TEXT,
+    disposition TEXT NOT NULL,
+    disposition_reason TEXT,
+    origin TEXT DEFAULT 'live' NOT NULL,
+    sequence TEXT,
+    tenant TEXT,
+    finished_at BIGINT,
+    erased_level BIGINT DEFAULT 0 NOT NULL,
+    headers TEXT,
+    body BLOB, is_conflict BOOLEAN DEFAULT 0 NOT NULL, id_suffix TEXT,
+    PRIMARY KEY (receipt_id),
+    CONSTRAINT landed_receipts_identity UNIQUE (identity_digest),
+    CONSTRAINT landed_receipts_disposition CHECK (disposition IN ('accepted','ignored','quarantined','released','rejected'))
+);
+INSERT INTO "landed_receipts" VALUES('01a2d928159b73959e0d8c428fd94e7e','aggregates',X'0C5C3350EEA940D66E5BF2AF8B8BACEEF928E7C8CA21933A816E5563AECB78A4','aggregates','19bb5827-4ce1-537b-9eff-ebedbda409a3','field','card.added',NULL,'card/other',1798939612274000,NULL,1798939612572000,'jcs-1',X'C93C7BD2EFF9E00400C0AC5C80FAC9EBBE20A538D51E0F152C04C371D1E5E264',72,'application/json','log','log:bb02d724-7a14-4aca-9e3c-2587c6326857','verified','log','7','accepted',NULL,'live',NULL,NULL,1798939612778000,0,'{}',X'7B226576656E74223A7B226E616D65223A226164646564222C226964223A226F74686572222C2264617461223A7B2263656E7473223A3130307D7D2C2276657273696F6E223A317D',0,NULL);
+INSERT INTO "landed_receipts" VALUES('01a2d928159b71f29265c787d8703a09','aggregates',X'98678F61032EDBEB1667E8A941694C13DD2E50205DE1B6A8B0C1AAEF8C71B566','aggregates','4f8b5221-bbf0-52e9-9f5c-bad294c415f2','field','card.added',NULL,'card/gift',1798939612271000,NULL,1798939612572000,'jcs-1',X'022599B270A013EE570CB254BE0BE903FC7A0DDB9ECDF556DF625916A6AECDA1',71,'application/json','log','log:bb02d724-7a14-4aca-9e3c-2587c6326857','verified','log','4','accepted',NULL,'live',NULL,NULL,1798939612778000,0,'{}',X'7B226576656E74223A7B226E616D65223A226164646564222C226964223A2267696674222C2264617461223A7B2263656E7473223A3530307D7D2C2276657273696F6E223A317D',0,NULL);
+INSERT INTO "landed_receipts" VALUES('01a2d928159b75e9973d347abcee26a5','aggregates',X'B4380AA50DE023D9D273722F5410EC803D12C9F649108A15183F3124A1B66C63','aggregates','1e0f235e-07c3-5c88-b2c2-4d3ef06115a2','field','card.added',NULL,'card/gift',1798939612274000,NULL,1798939612572000,'jcs-1',X'135B26B1F043D654F57450754DD48022CB395731D84ABE4F1E23FD7B46F6C9A9',72,'application/json','log','log:bb02d724-7a14-4aca-9e3c-2587c6326857','verified','log','6','accepted',NULL,'live',NULL,NULL,1798939612920000,0,'{}',X'7B226576656E74223A7B226E616D65223A226164646564222C226964223A2267696674222C2264617461223A7B2263656E7473223A2D3130307D7D2C2276657273696F6E223A327D',0,NULL);
+CREATE TABLE landed_reconciliations (
+    reconciliation_id CHAR(32) NOT NULL,
+    effect_id CHAR(32) NOT NULL,
+    checked_at BIGINT NOT NULL,
+    method TEXT NOT NULL,
+    result TEXT NOT NULL,
+    finality TEXT DEFAULT 'none' NOT NULL,
+    evidence_digest BLOB,
+    evidence TEXT,
+    decision TEXT NOT NULL,
+    repeats BIGINT DEFAULT 1 NOT NULL,
+    PRIMARY KEY (reconciliation_id)
+);
+CREATE TABLE landed_replays (
+    replay_id CHAR(32) NOT NULL,
+    kind TEXT NOT NULL,
+    source TEXT NOT NULL,
+    input TEXT NOT NULL,
+    requested_by TEXT NOT NULL,
+    approved_by TEXT NOT NULL,
+    reason TEXT NOT NULL,
+    started_at BIGINT NOT NULL,
+    ended_at BIGINT,
+    report TEXT,
+    PRIMARY KEY (replay_id)
+);
+CREATE TABLE landed_stats (
+    period_s BIGINT NOT NULL,
+    function TEXT NOT NULL,
+    start_at BIGINT NOT NULL,
+    kind TEXT NOT NULL,
+    outcome TEXT NOT NULL,
+    bucket_ms BIGINT NOT NULL,
+    count BIGINT NOT NULL,
+    duration_us BIGINT NOT NULL,
+    PRIMARY KEY (period_s, function, start_at, kind, outcome, bucket_ms)
+);
+INSERT INTO "landed_stats" VALUES(0,'aggregates.handle/card.added',0,'handler','succeeded',5,1,4348);
+INSERT INTO "landed_stats" VALUES(0,'aggregates.handle/card.added',0,'handler','succeeded',25,1,5270);
+INSERT INTO "landed_stats" VALUES(0,'aggregates.handle/card.added',0,'handler','succeeded',250,1,117971);
+INSERT INTO "landed_stats" VALUES(60,'',1798939560000000,'handler','succeeded',0,3,127589);
+INSERT INTO "landed_stats" VALUES(60,'aggregates.handle/card.added',1798939560000000,'handler','succeeded',0,3,127589);
+INSERT INTO "landed_stats" VALUES(3600,'',1798938000000000,'handler','succeeded',0,3,127589);
+INSERT INTO "landed_stats" VALUES(3600,'aggregates.handle/card.added',1798938000000000,'handler','succeeded',0,3,127589);
+CREATE TABLE landed_tasks (
+    task_id CHAR(32) NOT NULL,
+    created_at BIGINT NOT NULL,
+    not_before BIGINT,
+    delay_us BIGINT,
+    attempts BIGINT DEFAULT 0 NOT NULL,
+    order_seq BIGINT,
+    cause_id CHAR(32),
+    kind TEXT NOT NULL,
+    function TEXT NOT NULL,
+    "key" TEXT,
+    type TEXT,
+    body BLOB,
+    arguments_digest BLOB,
+    cause_digest TEXT,
+    order_key TEXT,
+    origin TEXT DEFAULT 'live' NOT NULL,
+    tenant TEXT,
+    state TEXT,
+    queue TEXT NOT NULL,
+    order_domain TEXT,
+    ready_at BIGINT,
+    triggered_at BIGINT,
+    claims BIGINT DEFAULT 0 NOT NULL,
+    expired_leases BIGINT DEFAULT 0 NOT NULL,
+    lease_until BIGINT,
+    lease_token CHAR(32),
+    worker TEXT,
+    run_lock BIGINT,
+    last_error TEXT,
+    error_location TEXT,
+    traceparent TEXT, is_blocked BOOLEAN DEFAULT 0 NOT NULL, lost_workers BIGINT DEFAULT 0 NOT NULL, interruptions BIGINT DEFAULT 0 NOT NULL, retry_after_until BIGINT, waiting_since BIGINT,
+    PRIMARY KEY (task_id),
+    CONSTRAINT landed_tasks_kind CHECK (kind IN ('job','handler','done','message','alert','effect','placeholder')),
+    CONSTRAINT landed_tasks_state CHECK (state IN ('queued','parked'))
+);
+CREATE TABLE landed_workers (
+    worker_id CHAR(32) NOT NULL,
+    host TEXT NOT NULL,
+    pid BIGINT NOT NULL,
+    version TEXT NOT NULL,
+    started_at BIGINT NOT NULL,
+    seen_at BIGINT NOT NULL,
+    queues TEXT NOT NULL, functions TEXT DEFAULT '[]' NOT NULL, has_stopped BOOLEAN DEFAULT 0 NOT NULL,
+    PRIMARY KEY (worker_id)
+);
+CREATE TABLE projected (entry text);
+INSERT INTO "projected" VALUES('gift 1: 500');
+INSERT INTO "projected" VALUES('gift 2: -100');
+INSERT INTO "projected" VALUES('other 1: 100');
+CREATE INDEX landed_receipts_activity ON landed_receipts (disposition, receipt_id) WHERE disposition IN ('ignored','quarantined','rejected');
+CREATE INDEX landed_receipts_event ON landed_receipts (event_id);
+CREATE INDEX landed_receipts_finished ON landed_receipts (finished_at) WHERE finished_at IS NOT NULL;
+CREATE INDEX landed_receipts_subject ON landed_receipts (subject) WHERE subject IS NOT NULL;
+CREATE INDEX landed_receipts_tenant_activity ON landed_receipts (tenant, disposition, receipt_id) WHERE tenant IS NOT NULL AND disposition IN ('ignored','quarantined','rejected');
+CREATE INDEX landed_receipts_type ON landed_receipts (source, type, received_at);
+CREATE INDEX landed_receipts_unfinished ON landed_receipts (received_at) WHERE finished_at IS NULL;
+CREATE TRIGGER landed_receipts_immutable BEFORE UPDATE OF body ON main.landed_receipts FOR EACH ROW WHEN (OLD.disposition IN ('quarantined','rejected') AND ((NEW.body IS NOT OLD.body AND NEW.body IS NOT NULL AND substr(NEW.body, 1, 4) <> x'804c5031'))) BEGIN SELECT RAISE(ABORT, 'landed_receipts: these columns are immutable; a payload may only be erased'); END;
+CREATE INDEX landed_quarantine_open ON landed_quarantine (opened_at) WHERE decision = 'open';
+CREATE TRIGGER landed_quarantine_no_delete BEFORE DELETE ON main.landed_quarantine FOR EACH ROW WHEN (OLD.decision = 'open') BEGIN SELECT RAISE(ABORT, 'landed_quarantine: open rows are never deleted'); END;
+CREATE INDEX landed_tasks_activity ON landed_tasks (kind, function, state, task_id);
+CREATE INDEX landed_tasks_cause ON landed_tasks (cause_id) WHERE cause_id IS NOT NULL;
+CREATE INDEX landed_tasks_due ON landed_tasks (queue, function, ready_at);
+CREATE INDEX landed_tasks_failing ON landed_tasks (created_at) WHERE state = 'queued' AND last_error IS NOT NULL;
+CREATE INDEX landed_tasks_order ON landed_tasks (order_key, order_domain, queue, order_seq) WHERE order_key IS NOT NULL;
+CREATE INDEX landed_tasks_run_lock ON landed_tasks (run_lock) WHERE run_lock IS NOT NULL;
+CREATE INDEX landed_tasks_tenant_activity ON landed_tasks (tenant, kind, function, state, task_id) WHERE tenant IS NOT NULL AND state IS NOT NULL;
+CREATE INDEX landed_tasks_tenant_due ON landed_tasks (queue, function, tenant, ready_at) WHERE tenant IS NOT NULL;
+CREATE UNIQUE INDEX landed_tasks_key ON landed_tasks (kind, function, "key") WHERE key IS NOT NULL;
+CREATE INDEX landed_tasks_free ON landed_tasks (queue, function, (ready_at + 0)) WHERE NOT is_blocked;
+CREATE INDEX landed_tasks_tenant_free ON landed_tasks (queue, function, tenant, (ready_at + 0)) WHERE tenant IS NOT NULL AND NOT is_blocked;
+CREATE INDEX landed_tasks_cause_digest ON landed_tasks (cause_digest) WHERE cause_digest IS NOT NULL;
+CREATE TRIGGER landed_tasks_arrive AFTER INSERT ON landed_tasks WHEN NEW.order_key IS NOT NULL BEGIN
+  UPDATE landed_tasks SET is_blocked = NOT is_blocked WHERE task_id = NEW.task_id AND is_blocked <> EXISTS (
+    SELECT 1 FROM landed_tasks WHERE order_key = NEW.order_key AND order_domain = NEW.order_domain AND queue = NEW.queue AND order_seq < NEW.order_seq
+  );
+END;
+CREATE TRIGGER landed_tasks_move AFTER UPDATE OF order_key, order_domain, queue, order_seq ON landed_tasks WHEN coalesce(OLD.order_key, NEW.order_key) IS NOT NULL BEGIN
+  UPDATE landed_tasks SET is_blocked = NOT is_blocked WHERE task_id = NEW.task_id AND is_blocked <> EXISTS (
+    SELECT 1 FROM landed_tasks WHERE order_key = NEW.order_key AND order_domain = NEW.order_domain AND queue = NEW.queue AND order_seq < NEW.order_seq
+  );
+  UPDATE landed_tasks SET is_blocked = 0 WHERE is_blocked AND order_key = OLD.order_key AND order_domain = OLD.order_domain AND queue = OLD.queue AND order_seq = (
+    SELECT min(order_seq) FROM landed_tasks WHERE order_key = OLD.order_key AND order_domain = OLD.order_domain AND queue = OLD.queue
+  );
+END;
+CREATE TRIGGER landed_tasks_leave AFTER DELETE ON landed_tasks WHEN OLD.order_key IS NOT NULL BEGIN
+  UPDATE landed_tasks SET is_blocked = 0 WHERE is_blocked AND order_key = OLD.order_key AND order_domain = OLD.order_domain AND queue = OLD.queue AND order_seq = (
+    SELECT min(order_seq) FROM landed_tasks WHERE order_key = OLD.order_key AND order_domain = OLD.order_domain AND queue = OLD.queue
+  );
+END;
+CREATE INDEX landed_effects_activity ON landed_effects (function, state, finished_at, effect_id);
+CREATE INDEX landed_effects_business_key ON landed_effects (effect_key);
+CREATE INDEX landed_effects_confirmed_order ON landed_effects (order_domain, order_key, version) WHERE order_domain IS NOT NULL AND state IN ('confirmed');
+CREATE INDEX landed_effects_deadline ON landed_effects (not_after) WHERE not_after IS NOT NULL AND state IN ('pending','retry','parked');
+CREATE INDEX landed_effects_finished ON landed_effects (finished_at) WHERE finished_at IS NOT NULL;
+CREATE INDEX landed_effects_open_order ON landed_effects (order_domain, order_key, version) WHERE state NOT IN ('confirmed','rejected','fenced','cancelled');
+CREATE INDEX landed_effects_pinned_key ON landed_effects (pinned_key) WHERE pinned_key IS NOT NULL;
+CREATE INDEX landed_effects_retry ON landed_effects (created_at) WHERE state = 'retry';
+CREATE INDEX landed_effects_sending ON landed_effects (send_deadline) WHERE state = 'sending';
+CREATE INDEX landed_effects_tenant_activity ON landed_effects (tenant, function, state, finished_at, effect_id) WHERE tenant IS NOT NULL;
+CREATE INDEX landed_effects_unknown ON landed_effects (api, key_known_since) WHERE state IN ('unknown','accepted');
+CREATE INDEX landed_effects_unknown_ids ON landed_effects (effect_id) WHERE state IN ('unknown','accepted');
+CREATE UNIQUE INDEX landed_effects_version ON landed_effects (order_domain, order_key, version) WHERE order_policy IS NOT NULL;
+CREATE TRIGGER landed_effects_immutable BEFORE UPDATE OF effect_id, api, function, payload_form, fingerprint, idempotency_key, tenant, created_at, payload, effect_key ON main.landed_effects FOR EACH ROW WHEN (NEW.effect_id IS NOT OLD.effect_id OR NEW.api IS NOT OLD.api OR NEW.function IS NOT OLD.function OR NEW.payload_form IS NOT OLD.payload_form OR NEW.fingerprint IS NOT OLD.fingerprint OR NEW.idempotency_key IS NOT OLD.idempotency_key OR NEW.tenant IS NOT OLD.tenant OR NEW.created_at IS NOT OLD.created_at OR (NEW.payload IS NOT OLD.payload AND NEW.payload IS NOT NULL AND substr(NEW.payload, 1, 4) <> x'804c5031') OR (NEW.effect_key IS NOT OLD.effect_key AND NEW.effect_key IS NOT NULL)) BEGIN SELECT RAISE(ABORT, 'landed_effects: these columns are immutable; a payload may only be erased'); END;
+CREATE INDEX landed_effect_causes_cause ON landed_effect_causes (cause_kind, cause_id);
+CREATE INDEX landed_reconciliations_effect ON landed_reconciliations (effect_id, checked_at);
+CREATE INDEX landed_incidents_causes ON landed_incidents (cause, opened_at, state, decision_id) WHERE state <> 'closed';
+CREATE INDEX landed_incidents_closed ON landed_incidents (closed_at, incident_id) WHERE state = 'closed';
+CREATE INDEX landed_incidents_oldest ON landed_incidents (opened_at) WHERE state <> 'closed';
+CREATE INDEX landed_incidents_subject ON landed_incidents (subject_id);
+CREATE UNIQUE INDEX landed_incidents_open ON landed_incidents (subject_id, kind) WHERE state <> 'closed';
+CREATE INDEX landed_incidents_requests ON landed_incidents (subject_id) WHERE state <> 'closed' AND kind = 'unknown_request';
+CREATE INDEX landed_audit_log_newest ON landed_audit_log (at);
+CREATE INDEX landed_audit_log_subject ON landed_audit_log (subject, at);
+CREATE INDEX landed_audit_log_actions ON landed_audit_log (action, at);
+CREATE TRIGGER landed_audit_log_no_delete BEFORE DELETE ON main.landed_audit_log FOR EACH ROW  BEGIN SELECT RAISE(ABORT, 'landed_audit_log: rows are never deleted'); END;
+CREATE TRIGGER landed_audit_log_immutable BEFORE UPDATE OF action_id, actor, action, subject, at, reason, before, after ON main.landed_audit_log FOR EACH ROW WHEN (NEW.action_id IS NOT OLD.action_id OR NEW.actor IS NOT OLD.actor OR NEW.action IS NOT OLD.action OR NEW.subject IS NOT OLD.subject OR NEW.at IS NOT OLD.at OR (NEW.reason IS NOT OLD.reason AND NEW.reason <> '') OR (NEW.before IS NOT OLD.before AND NEW.before <> '') OR (NEW.after IS NOT OLD.after AND NEW.after <> '')) BEGIN SELECT RAISE(ABORT, 'landed_audit_log: these columns are immutable; a payload may only be erased'); END;
+CREATE TRIGGER landed_markers_no_delete BEFORE DELETE ON main.landed_markers FOR EACH ROW  BEGIN SELECT RAISE(ABORT, 'landed_markers: rows are never deleted'); END;
+CREATE INDEX landed_stats_oldest ON landed_stats (period_s, start_at);
+CREATE INDEX landed_finished_tasks_activity ON landed_finished_tasks (kind, function, state, finished_at, task_id);
+CREATE INDEX landed_finished_tasks_cause ON landed_finished_tasks (cause_id) WHERE cause_id IS NOT NULL;
+CREATE INDEX landed_finished_tasks_oldest ON landed_finished_tasks (finished_at) WHERE state IN ('done','cancelled');
+CREATE INDEX landed_finished_tasks_tenant_activity ON landed_finished_tasks (tenant, kind, function, state, finished_at, task_id) WHERE tenant IS NOT NULL;
+CREATE INDEX landed_finished_tasks_cause_digest ON landed_finished_tasks (cause_digest) WHERE cause_digest IS NOT NULL;
+CREATE TRIGGER landed_quarantine_immutable BEFORE UPDATE OF receipt_id, reason, owner, opened_at, detail ON main.landed_quarantine FOR EACH ROW WHEN (NEW.receipt_id IS NOT OLD.receipt_id OR NEW.reason IS NOT OLD.reason OR NEW.owner IS NOT OLD.owner OR NEW.opened_at IS NOT OLD.opened_at OR (NEW.detail IS NOT OLD.detail AND NEW.detail <> '' AND substr(NEW.detail, 1, 4) <> 'LP1~')) BEGIN SELECT RAISE(ABORT, 'landed_quarantine: these columns are immutable; a payload may only be erased'); END;
+CREATE INDEX landed_page_groups_oldest ON landed_page_groups (locked_at);
+COMMIT;
