@@ -71,7 +71,7 @@ def run(options: argparse.Namespace) -> tuple[Results, list[str]]:
 
 def parse_options() -> argparse.Namespace:
     summary, _, examples = __doc__.partition("\n\n")
-    scenarios = "".join(f"  {name:14}{run.__doc__}\n" for name, run in SCENARIOS.items())
+    scenarios = "".join(f"  {name:22}{run.__doc__}\n" for name, run in SCENARIOS.items())
     parser = argparse.ArgumentParser(
         prog="python -m benchmarks",
         description=summary,

@@ -15,36 +15,17 @@ HERE = Path(__file__).parent
 PUBLISHED = HERE / "published.json"
 HEADINGS = ("Measure", "Landed", "Compared with", "Ratio", "CPU ratio")
 SUMMARY = (
-    ("`def` jobs, two processes each", "Celery", "2 and 2"),
-    ("`def` jobs", "Celery", "1 and {cores}"),
-    ("`def` jobs, one process each", "procrastinate", "1 and 1"),
-    ("Django jobs, two processes each", "Celery", "2 and 2"),
-    ("Django jobs", "Celery", "1 and {cores}"),
-    ("Django jobs, one process each", "django-tasks", "1 and 1"),
-    ("Django jobs with `batch=50`", "Celery", "1 and {cores}"),
-    ("Async jobs without `batch=`", "pgqueuer", "1 and 1"),
-    ("Async jobs without `batch=`", "pgqueuer with a key", "1 and 1"),
-    ("Async jobs without `batch=`", "DBOS", "1 and 1"),
-    ("`def` effects that take 300 ms, 8 at once (the default)", "Celery with 8 threads", "1 and 1"),
-    ("Async effects that take 300 ms, 200 at once", "Celery with 200 threads", "1 and 1"),
-    ("Webhook intake, 32 senders", "hand-written", "1 and 1"),
-    ("Checkouts, from the webhook to the email", "hand-written", "1 and 1"),
-    ("An aggregate's commands, 10 threads", "eventsourcing", "1 and 1"),
-    ("Requests with `landed.run`", "hand-written", "1 and 1"),
-    ("Requests with `@landed.once`", "hand-written", "1 and 1"),
-)
-"""The rows of the project's README: the title, the other side, and the processes that do each side's work.
+    ("Jobs", "`def` jobs, two processes each", "Celery"),
+    ("Django jobs", "Django jobs, one process each", "django-tasks"),
+    ("Async jobs", "Async jobs without `batch=`", "pgqueuer"),
+    ("Requests", "Requests with `landed.run`", "hand-written"),
+    ("Checkouts, from a webhook to an email", "Checkouts, from the webhook to the email", "hand-written"),
+)  # fmt: skip
+"""The rows of the project's README: the label there, the row's title, and the other side.
 
-A supervising parent is not counted. By default, Celery starts one process for each core.
+In each, both sides have the same number of processes.
 """
-SUMMARY_HEADINGS = (
-    "",
-    "Landed, per second",
-    "Compared with",
-    "Processes, Landed and other",
-    "Rate ratio",
-    "CPU ratio",
-)
+SUMMARY_HEADINGS = ("", "Landed, per second", "Compared with", "Rate ratio", "CPU ratio")
 GENERATED = re.compile(r"(?<=<!-- generated -->\n).*?(?=<!-- end generated -->)", re.DOTALL)
 
 
@@ -93,11 +74,10 @@ class Row:
             format_ratios(self.ratios("cpu_ms")),
         )
 
-    def summary_cells(self, processes: str) -> tuple[str, ...]:
-        title = re.sub(r", \w+ process(es)? each$", "", self.title)
+    def summary_cells(self, label: str) -> tuple[str, ...]:
         rate = number(median(one.value for one in self.own))
         ratios = (number(median(self.ratios(name))) for name in Sample._fields)
-        return (title, rate, self.against, processes, *ratios)
+        return (label, rate, self.against, *ratios)
 
     def _format_side(self, samples: list[Sample]) -> str:
         value = median(one.value for one in samples)
@@ -151,10 +131,7 @@ class Results:
     def summary(self) -> str:
         """Return the short table for the project's README."""
         rows = {(row.title, row.against): row for row in self.rows}
-        cells = [
-            rows[title, against].summary_cells(processes.format(cores=self.conditions["cores"]))
-            for title, against, processes in SUMMARY
-        ]
+        cells = [rows[title, against].summary_cells(label) for label, title, against in SUMMARY]
         return format_table(SUMMARY_HEADINGS, cells)
 
     def text(self) -> str:

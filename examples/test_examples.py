@@ -8,8 +8,11 @@ import time
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import ClassVar
 
+import httpx
 import pytest
 from starlette.testclient import TestClient
+
+from landed.testing import harness_sync
 
 
 @pytest.fixture(autouse=True)
@@ -34,6 +37,39 @@ def test_an_order_is_placed_once(example):
         assert http.post("/orders", json={"item": "tea"}).status_code == 400
         shown = http.get("/openapi.json").json()["paths"]["/orders"]["post"]["parameters"]
         assert "Idempotency-Key" in [parameter["name"] for parameter in shown]
+
+
+def test_the_readmes_card_is_charged_once_although_both_responses_are_lost():
+    from charge_once import app, charge, engine, landed
+
+    keys = []
+
+    def stripe(request):
+        keys.append(request.headers["idempotency-key"])
+        if len(keys) == 1:
+            raise httpx.ReadError("lost")
+        return httpx.Response(200, json={"id": "pi_1"})
+
+    with engine.begin() as conn, harness_sync(landed, conn) as harness:
+        harness.respond(charge, stripe)
+        http = TestClient(app, headers={"idempotency-key": "first"})
+        assert [http.post("/orders?card=pm_card_visa").json() for _ in "12"] == [{"id": 1}] * 2
+        harness.settle(after=60)
+        assert http.get("/orders").json() == [{"id": 1, "state": "paid"}]
+    engine.dispose()
+    assert keys == [keys[0]] * 2
+
+
+def test_the_readmes_gift_card_is_not_overdrawn():
+    from redeem_once import app
+
+    with TestClient(app) as http:
+        first, retry, second = (
+            http.post("/cards/a/redeem?cents=3000", headers={"idempotency-key": key})
+            for key in "112"
+        )
+    assert first.json() == retry.json() == {"id": "a", "version": 1, "state": {"cents": 2000}}
+    assert second.json()["code"] == "invalid_amount"
 
 
 def test_gift_cards(monkeypatch):

@@ -1,4 +1,4 @@
-"""The README's paid order: a webhook, a capture at the provider, a status update and an email."""
+"""A paid order: a webhook, a capture at the provider, a status update and an email."""
 
 import asyncio
 import hmac

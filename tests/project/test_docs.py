@@ -29,6 +29,29 @@ def test_every_file_path_mentioned_in_the_docs_exists(page: Path) -> None:
     assert [] == missing
 
 
+def list_anchors(page: Path) -> set[str]:
+    """Return the anchors that GitHub gives to a page's headings."""
+    headings = re.findall(r"^#+ (.*)", page.read_text("utf-8"), re.MULTILINE)
+    return {re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings}
+
+
+def test_every_anchor_that_a_page_outside_the_site_links_to_exists() -> None:
+    """``make docs`` checks the other pages."""
+    assert [] == [
+        f"{page.name}: {path}#{anchor}"
+        for page in (ROOT / "README.md", *INDEXES)
+        for path, anchor in re.findall(r"\]\((?!http)([^)#]*)#([^)]+)", page.read_text("utf-8"))
+        if anchor not in list_anchors(page.parent / path if path else page)
+    ]
+
+
+def test_the_page_of_limits_links_to_the_limits_of_every_feature() -> None:
+    docs = ROOT / "docs"
+    linked = re.findall(r"\]\(([^)]+)#limits\)", (docs / "limits.md").read_text("utf-8"))
+    with_limits = {page for page in PAGES if "\n## Limits\n" in page.read_text("utf-8")}
+    assert {docs / path for path in linked} == with_limits
+
+
 # --- Every Python block is run by a test, or is an excerpt of a file that tests run
 
 USER_PAGES = [
@@ -162,3 +185,13 @@ def test_every_python_block_in_the_docs_is_tested(page: Path) -> None:
         for statement in re.findall(r"(?m)^(?:from|import) landed\b(?:.*\([^)]*\)|.*)", block):
             exec(statement, {})
     assert [] == untested, "Copy the block from an example, or run it with tests.support.pages."
+
+
+@pytest.mark.parametrize("name", ["README.md", "docs/index.md"])
+def test_each_block_of_a_first_page_is_an_excerpt_of_an_example_that_it_links_to(name: str) -> None:
+    page = ROOT / name
+    links = re.findall(r"\]\(([^)]+\.py)\)", page.read_text("utf-8"))
+    examples = [run_sources()[(page.parent / link).resolve()] for link in links]
+    blocks = python_blocks(page).values()
+    assert blocks
+    assert [] == [block for block in blocks if not any(is_excerpt(block, e) for e in examples)]

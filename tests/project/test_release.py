@@ -1,4 +1,4 @@
-"""The CI workflow is valid, the documented extras exist, and the demo needs only the public API."""
+"""The workflows are valid, the documented extras exist, and the demo needs only the public API."""
 
 import ast
 import re
@@ -15,15 +15,15 @@ from landed._internal.errors import EXTRA_OF
 from tests.project.test_public_api import PUBLIC_MODULES
 
 ROOT = Path(__file__).parents[2]
-WORKFLOW = ROOT / ".github/workflows/ci.yml"
+WORKFLOWS = sorted((ROOT / ".github/workflows").iterdir())
 EXTRAS = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["optional-dependencies"]
 
 
-def test_the_github_workflow_passes_actionlint():
+def test_the_github_workflows_pass_actionlint():
     if (actionlint := shutil.which("actionlint")) is None:
         pytest.skip("actionlint is not installed; .ci/install gets it from conda-forge")
     ran = subprocess.run(
-        [actionlint, WORKFLOW], capture_output=True, text=True, timeout=200, check=False
+        [actionlint, *WORKFLOWS], capture_output=True, text=True, timeout=200, check=False
     )
     assert ran.returncode == 0, ran.stdout + ran.stderr
 
@@ -39,6 +39,20 @@ def test_the_installation_page_lists_each_extra_with_its_requirements():
     declared = {name: [text.partition(";")[0] for text in EXTRAS[name]] for name in EXTRAS}
     assert {name: re.findall("`(.+?)`", adds) for name, adds in rows} == {**declared, "all": []}
     assert set(re.findall(r"landed-(\S+)-py3", page)) == {__version__}
+
+
+@pytest.mark.parametrize(
+    ("page", "statement"),
+    [
+        ("README.md", "Landed is at version {version}."),
+        ("docs/stability.md", "This is Landed {version}."),
+        ("CHANGELOG.md", "\n## {version}\n"),
+        ("SECURITY.md", "the newest minor release, now {minor},"),
+    ],
+)
+def test_a_page_that_states_the_version_has_the_current_one(page, statement):
+    expected = statement.format(version=__version__, minor=__version__.rpartition(".")[0])
+    assert expected in (ROOT / page).read_text("utf-8")
 
 
 def test_the_demo_does_not_import_the_tests():

@@ -92,7 +92,7 @@ class App:
 
 
 class Shop(App):
-    """The README's checkout: a webhook, its handler, an effect, its ``done`` function and a second effect."""
+    """A checkout: a webhook, its handler, an effect, its ``done`` function and a second effect."""
 
     def __init__(self, url: str, driver: str = "asyncpg") -> None:
         super().__init__(url, driver)

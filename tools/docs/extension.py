@@ -174,6 +174,12 @@ def write_llms_txt(app: Sphinx, _error: Exception | None) -> None:
     (app.outdir / "llms.txt").write_text(re.sub(r"\.md(?=[#)])", ".html", page), "utf-8")
 
 
+def hide_development_pages(app: Sphinx, _doctree: nodes.document) -> None:
+    """Leave the pages for contributors out of the search, where they would outrank the guides."""
+    if app.env.docname.startswith("development/"):
+        app.env.metadata[app.env.docname]["no-search"] = ""
+
+
 def setup(app: Sphinx) -> None:
     app.setup_extension("tools.docs.links")
     app.add_directive_to_domain("py", "method", Method, override=True)
@@ -183,6 +189,7 @@ def setup(app: Sphinx) -> None:
     app.connect("autodoc-process-signature", choose_signature)
     app.connect("autodoc-process-docstring", adapt_docstring)
     app.connect("autodoc-process-bases", show_documented_bases)
+    app.connect("doctree-read", hide_development_pages)
     app.connect("doctree-read", unlink_builtins)
     app.connect("doctree-read", qualify_related_types)
     app.connect("missing-reference", resolve_name, priority=900)

@@ -3,6 +3,16 @@
 import sys
 from pathlib import Path
 
+from fastapi import FastAPI
+from sqlalchemy import create_engine
+from sqlalchemy.orm import sessionmaker
+from starlette.testclient import TestClient
+
+from landed import Landed
+from landed.fastapi import install
+from landed.providers import Stripe
+from landed.testing import harness_sync
+from tests.project.docs.shop import IMPORTS, Base, Order
 from tests.support import forked
 from tests.support.pages import Page
 
@@ -17,11 +27,40 @@ def test_the_dashboard_has_two_roles(harness, monkeypatch):
 """
 
 
+def test_the_four_kinds_of_function_work_together():
+    def insert_order(db) -> int:
+        db.add(order := Order())
+        db.flush()
+        page["archive"].later(db, order.id)
+        return order.id
+
+    Base.metadata.create_all(engine := create_engine("sqlite:///shop.sqlite"))
+    landed = Landed("shop", sessions := sessionmaker(engine), caller="anonymous")
+    install(landed, app := FastAPI())
+    stripe = landed.webhooks(Stripe())
+    names = {"app": app, "landed": landed, "sessions": sessions, "stripe": stripe, "Order": Order}
+    page = Page("docs/one-page.md", **IMPORTS | names)
+    page.run_sync("def authorized", insert_order=insert_order)
+
+    with engine.begin() as conn, harness_sync(landed, conn) as harness:
+        client = TestClient(app, headers={"Idempotency-Key": "first"})
+        assert [client.post("/orders").json() for _ in range(2)] == [1, 1]
+        payment = {"id": "pi_1", "metadata": {"order": "1"}}
+        harness.receive(stripe, "payment_intent.amount_capturable_updated", payment)
+        harness.settle()
+        assert harness.sent(page["capture"]) == [{"order": 1, "payment": "pi_1"}]
+        with sessions() as db:
+            assert db.get_one(Order, 1).state == "archived"
+    engine.dispose()
+
+
 def test_the_service_passes_its_tests():
     page = Page("docs/one-page.md")
     blocks = [
         page.source("class Order"),
         page.source("def create_order"),
+        page.source("def open_payment"),
+        page.source("def shipped"),
         page.source("def find_shipment"),
         page.source("def expire"),
         page.source("def paid"),

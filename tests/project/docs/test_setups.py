@@ -1,14 +1,12 @@
-"""The README, and the guides about application setups and serverless platforms."""
+"""The guides about application setups and serverless platforms."""
 
 import os
 import sys
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, contextmanager, nullcontext
-from datetime import timedelta
 from types import SimpleNamespace
 from uuid import UUID
 
-import httpx
 import pytest
 from fastapi import Cookie, FastAPI
 from sqlalchemy import NullPool, create_engine, make_url, select
@@ -20,7 +18,6 @@ from landed import Key
 from landed.cli.app import run
 from landed.fastapi import install
 from landed.providers import Stripe
-from landed.testing import harness_sync
 from tests.project.docs.shop import IMPORTS, Base, Order, post
 from tests.support.pages import Page
 
@@ -31,51 +28,6 @@ NAMES = {
     value.__name__: value
     for value in (os, pytest, asynccontextmanager, AsyncIterator, Cookie, UUID, TestClient)
 } | {"current_user_id": lambda: "ann", "get_caller": lambda: ("user", 7)}
-
-
-def test_the_readme_shop_example_runs_without_extra_imports():
-    page = Page("README.md")
-    invoices = []
-    page.run_sync("def place")
-    page.run_sync("def archive")
-    page.run_sync("def refunded")
-    page.run_sync("def cancel")
-    page.run_sync("def send_invoice", create_and_mail_invoice=lambda pk: invoices.append(pk) or {})
-
-    def state():
-        with page["sessions"]() as db:
-            return db.get_one(page["Order"], 1).state
-
-    with page["engine"].begin() as conn, harness_sync(page["landed"], conn) as harness:
-        client = TestClient(page["app"])
-        for _ in range(2):
-            assert client.post("/orders?card=pm_card_visa", headers=KEY).json() == {"id": 1}
-            assert client.post("/orders/1/invoice", headers={"Idempotency-Key": "2"}).is_success
-        harness.respond(page["charge"], httpx.Response(200, json={"id": "pi_1"}))
-        harness.settle()
-        assert (invoices, len(harness.requests), state()) == ([1], 1, "paid")
-
-        client.post("/orders/1/delivery")
-        harness.receive(page["stripe"], "charge.refunded", {"metadata": {"order": "1"}})
-        harness.settle()
-        assert state() == "refunded"
-        client.post("/orders/1/cancellation")
-        harness.settle(after=timedelta(days=31))
-        assert [message.data for message in harness.published(page["warehouse"])] == [{"order": 1}]
-        assert state() == "archived"
-    page["engine"].dispose()
-
-
-def test_the_readme_aggregate_example_runs_without_extra_imports():
-    page = Page("README.md")
-    page.run_sync("class Card")
-    with TestClient(page["app"]) as client:
-        first, retry, second = (
-            client.post("/cards/a/redeem?cents=3000", headers={"Idempotency-Key": key})
-            for key in "112"
-        )
-    assert first.json() == retry.json() == {"id": "a", "version": 1, "state": {"cents": 2000}}
-    assert second.json()["code"] == "invalid_amount"
 
 
 def test_the_examples_of_binding_a_database_at_app_startup_and_of_a_database_per_test_run(

@@ -62,6 +62,15 @@ def save(page: Page, name: str, *, is_full_page: bool = False) -> None:
     page.screenshot(path=IMAGES / f"{name}.png", full_page=is_full_page)
 
 
+def save_part(page: Page, name: str, selector: str) -> None:
+    """Save the first matching element, with a margin."""
+    page.mouse.move(0, 0)
+    box, margin = page.locator(selector).first.bounding_box(), 12
+    clip = {axis: box[axis] - margin for axis in "xy"}
+    clip |= {size: box[size] + 2 * margin for size in ("width", "height")}
+    page.screenshot(path=IMAGES / f"{name}.png", clip=clip)
+
+
 def shoot_dashboard(page: Page, folder: Path) -> None:
     with served(folder) as shop:
         fill(shop)
@@ -72,6 +81,8 @@ def shoot_dashboard(page: Page, folder: Path) -> None:
             page.goto(shop.url + path)
             page.wait_for_selector(ready)
             save(page, name)
+            if name == "incidents":
+                save_part(page, "incident", "article")
 
 
 def shoot_unknown_requests(page: Page, folder: Path) -> None:
@@ -141,7 +152,7 @@ def shoot_demo(page: Page, folder: Path) -> None:
         page.get_by_role("button", name="Deposit 10.00, and lose the response").click()
         for verdict in "The money moved twice.", "The money moved once.":
             page.get_by_text(verdict).wait_for()
-        save(page, "lost-response")
+        save_part(page, "lost-response", ".sides")
         demo.stop()
 
 

@@ -25,10 +25,11 @@ from sqlalchemy.orm import sessionmaker
 from landed import Api, ConfigurationError, Key, Landed
 from landed.fastapi import install
 from landed.testing import harness_sync
-from tests.support.pages import ROOT, python_blocks
+from tests.support.pages import ROOT
 
 SMOKE = ROOT / "tests/system/smoke"
-*SHOP, CARDS = list(python_blocks(ROOT / "README.md").values())[:6]
+SHOP = (ROOT / "examples/idempotency/charge_once.py").read_text("utf-8")
+CARDS = (ROOT / "examples/aggregates/redeem_once.py").read_text("utf-8")
 TIMEOUT_S = 120
 IS_WINDOWS = sys.platform == "win32"
 only_on_windows = pytest.mark.skipif(not IS_WINDOWS, reason="only Windows differs here")
@@ -174,26 +175,35 @@ def test_the_demo_moves_money_once_despite_a_kill_and_stops_its_children(start, 
     assert psutil.wait_procs(children, TIMEOUT_S)[1] == []
 
 
-def test_the_readme_shop_runs(start, http):
+def test_the_readme_shop_runs_also_with_a_job_a_webhook_an_outbox_and_once(start, http):
     additions = """
-def create_and_mail_invoice(id):
-    return {"invoice": __import__("uuid").uuid4()}
+from uuid import uuid4
+from landed import ReceivedEvent
 
-@app.get("/states")
-def states():
-    with sessions() as db:
-        return [order.state for order in db.query(Order)]
+warehouse = landed.outbox("warehouse")
+
+@landed.job
+def restock(db: Session, order: int) -> None:
+    warehouse.publish(db, "order.refunded", {"order": order}, key=str(order))
+    db.get_one(Order, order).state = "refunded"
+
+@landed.webhooks(Stripe()).on("charge.refunded")
+def refunded(event: ReceivedEvent, db: Session) -> None:
+    restock.later(db, int(event.object["metadata"]["order"]))
+
+@app.post("/orders/{id}/invoice")
+@landed.once
+def send_invoice(id: int) -> dict:
+    return {"invoice": uuid4()}
 """
-    server = serve(start, http, "\n".join([*SHOP, additions]))
+    server = serve(start, http, SHOP + additions)
     for _ in range(2):
         assert post(http, "/orders?card=pm_card_visa", "1").json() == {"id": 1}
-    wait_until(lambda: http.get("/states").json() == ["paid"], server)
+    wait_until(lambda: http.get("/orders").json() == [{"id": 1, "state": "paid"}], server)
     assert len({post(http, "/orders/1/invoice", "2").json()["invoice"] for _ in range(2)}) == 1
-    assert http.post("/orders/1/delivery").status_code == 204
-    assert http.post("/orders/1/cancellation").status_code == 204
     event = ("--send", "stripe:charge.refunded", "--data", '{"metadata": {"order": "1"}}')
     run("-m", "landed", "dev", "app:app", "--port", str(http.base_url.port), *event)
-    wait_until(lambda: http.get("/states").json() == ["refunded"], server)
+    wait_until(lambda: http.get("/orders").json()[0]["state"] == "refunded", server)
 
 
 def test_the_readme_aggregate_recognizes_a_retry_after_a_kill(start, http, url):
@@ -287,7 +297,7 @@ def parse(db: Session, name: str) -> None:
 with sessions.begin() as db:
     parse.later(db, "Łukasz")
 """
-    Path("app.py").write_text(SHOP[0].partition("@app.post")[0] + failing, "utf-8")
+    Path("app.py").write_text(SHOP.partition("@app.post")[0] + failing, "utf-8")
     run("-m", "landed", "worker", "app:landed", "--once")
     output = run("-m", "landed", "explain", "parse/Łukasz", "--app", "app:landed")
     assert 'app.py", line' in output
@@ -317,7 +327,7 @@ def test_the_harness_does_not_take_an_event_loops_own_sockets_for_the_network():
 
 @only_on_windows
 def test_worker_processes_are_rejected_with_the_alternative():
-    Path("app.py").write_text(SHOP[0], "utf-8")
+    Path("app.py").write_text(SHOP, "utf-8")
     output = run("-m", "landed", "worker", "app:landed", "--processes", "2", code=2)
     assert "Start several workers" in output
 

@@ -6,13 +6,17 @@
 import asyncio
 import json
 import os
+import shutil
+import socket
 import subprocess
 import sys
 import tarfile
+import time
 import tomllib
 import zipfile
 from pathlib import Path
 
+import httpx
 import pytest
 from sqlalchemy import make_url
 
@@ -101,6 +105,32 @@ def test_each_package_extra_passes_its_smoke_test_when_installed_alone(extra, tm
 def test_the_tutorial_works_from_the_wheel_alone(tmp_path):
     (folder := tmp_path / "tutorial").mkdir()
     follow_tutorial(folder, install("fastapi", tmp_path))
+
+
+def test_the_readmes_example_charges_once_from_the_wheel_alone(tmp_path):
+    binaries = install("fastapi", tmp_path)
+    (folder := tmp_path / "empty").mkdir()
+    shutil.copy(EXAMPLES / "idempotency/charge_once.py", folder)
+    with socket.create_server(("127.0.0.1", 0)) as free:
+        port = free.getsockname()[1]
+    command = [binaries / "landed", "dev", "charge_once:app", "--port", str(port)]
+    pipes = {"stdout": subprocess.PIPE, "stderr": subprocess.STDOUT, "text": True}
+    transport = httpx.HTTPTransport(retries=8)  # until the server listens
+    with (
+        subprocess.Popen(command, cwd=folder, env={"PYTHONUNBUFFERED": "1"}, **pipes) as server,
+        httpx.Client(base_url=f"http://127.0.0.1:{port}", transport=transport, timeout=60) as http,
+    ):
+        try:
+            for _ in range(2):
+                placed = http.post("/orders?card=pm_card_visa", headers={"Idempotency-Key": "1"})
+                assert placed.json() == {"id": 1}
+            deadline = time.monotonic() + 60
+            while (orders := http.get("/orders").json()) != [{"id": 1, "state": "paid"}]:
+                assert time.monotonic() < deadline, orders
+        finally:
+            server.terminate()
+        output = server.stdout.read()
+    assert output.count("/v1/payment_intents") == 1, output
 
 
 def test_the_postgres_extra_works_alone(tmp_path, postgres_url):
