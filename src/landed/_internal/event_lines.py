@@ -89,9 +89,12 @@ class _StderrWriter:
     """
 
     def __init__(self) -> None:
-        self._lines: Queue[str] = Queue(WAITING_MAX)
+        self._lines: Queue[str | None] = Queue(WAITING_MAX)
+        """``None`` asks the thread to set ``_is_flushed``."""
+        self._is_flushed = threading.Event()
         self._dropped = 0
-        threading.Thread(target=self._run, name="landed log", daemon=True).start()
+        self._thread = threading.Thread(target=self._run, name="landed log", daemon=True)
+        self._thread.start()
         atexit.register(self._flush)
 
     def write(self, line: str) -> None:
@@ -106,19 +109,22 @@ class _StderrWriter:
 
     def _run(self) -> None:
         while True:
-            lines = [self._lines.get()]
-            lines += [self._lines.get() for _ in range(self._lines.qsize())]
-            per_write = max(1, _WRITE_CHARS // (1 + max(map(len, lines))))
+            items = [self._lines.get()]
+            items += [self._lines.get() for _ in range(self._lines.qsize())]
+            lines = [item for item in items if item is not None]
+            per_write = max(1, _WRITE_CHARS // (1 + max(map(len, lines), default=0)))
             for start in range(0, len(lines), per_write):
                 _print(sys.stderr, "\n".join(lines[start : start + per_write]))
-            for _ in lines:
-                self._lines.task_done()
+            if None in items:
+                self._is_flushed.set()
             time.sleep(_GROUP_S)
 
     def _flush(self) -> None:
-        flusher = threading.Thread(target=self._lines.join, daemon=True)
-        flusher.start()
-        flusher.join(FLUSHED_WITHIN_S)
+        # `Queue.join` has no timeout, and Python 3.12 may refuse to start a thread for it at exit.
+        if self._thread.is_alive():  # a forked child lacks it
+            with suppress(Full):
+                self._lines.put(None, timeout=FLUSHED_WITHIN_S)
+                self._is_flushed.wait(FLUSHED_WITHIN_S)
 
 
 @cache
