@@ -313,6 +313,8 @@ tasks: Final = Table(
     time("retry_after_until", nullable=True),
     # Its first Retry since it was enqueued, rescheduled, or retried by an operator.
     time("waiting_since", nullable=True),
+    # The start of a run with atomic=False whose outcome is not stored. It outlasts the run lock.
+    time("run_started_at", nullable=True),
     # How often it was claimed, and not released before its start.
     number("claims", default=0),
     # The runs that a database outage, a conflict of transactions or a shutdown has ended. They use no retry.

@@ -3,10 +3,14 @@
 import io
 import json
 import logging
+import subprocess
+import sys
+import time
 from contextlib import redirect_stdout, suppress
 from datetime import timedelta
 from decimal import Decimal
 from importlib import import_module
+from unittest import skipUnless
 from unittest.mock import patch
 
 import pytest
@@ -40,6 +44,18 @@ def command(*words: str) -> str:
 
 def work(*options: str) -> None:
     command("worker", "--once", "--log-format", "none", *options)
+
+
+def work_until(condition) -> None:
+    deadline = time.monotonic() + 90
+    while not condition():
+        assert time.monotonic() < deadline, (states(), incidents())
+        work()
+
+
+def work_until_crash() -> None:
+    worker = [sys.executable, "-m", "django", "landed", "worker", "--concurrency", "1"]
+    assert subprocess.run(worker, check=False, timeout=90).returncode == 9
 
 
 def incidents() -> list[dict]:
@@ -98,6 +114,12 @@ class InTheHarness(Recording, TestCase):
         self.harness.settle(after=20)
         assert states() == ["later"]
 
+    def test_a_task_that_enqueues_itself_follows_the_patched_clock(self):
+        with patch("django.utils.timezone.now", lambda: self.harness.now):
+            tasks.repeat_hourly.enqueue()
+            self.harness.settle(after=timedelta(minutes=150))
+        assert tasks.calls == ["hourly"] * 3
+
     def test_a_task_can_wait_without_retries(self):
         tasks.wait.enqueue()
         with self.assertLogs(tasks.API, logging.DEBUG) as logs:
@@ -152,6 +174,33 @@ class WithAWorker(Recording, TransactionTestCase):
         assert "shop.tasks.create_other" in str(logs.output)
         assert "django.tasks.default" not in str(logs.output)
         assert "shop.tasks.create" in command("explain", result.id)
+
+    def test_after_a_crash_a_started_task_runs_again_only_with_retries_or_an_operator(self):
+        tasks.crash_once.using(backend="repeat").enqueue("repeatable")
+        work_until_crash()
+        tasks.crash_once.enqueue("started")
+        tasks.create.enqueue("claimed")
+        work_until_crash()
+
+        work_until(lambda: len(states()) + len(incidents()) >= 5)
+        assert sorted(states()) == ["claimed", "repeatable", "repeatable", "started"]
+        (incident,) = incidents()
+        assert incident["function"] == "shop.tasks.crash_once"
+        assert "Check what it has already done" in str(incident)
+
+        command("incidents", "resolve", incident["id"], "retry")
+        work()
+        assert (states().count("started"), incidents()) == (2, [])
+
+    @skipUnless(connection.vendor == "postgresql", "SQLite has no connection to lose")
+    def test_a_task_that_fails_in_an_outage_does_not_run_again(self):
+        tasks.lose_database_once.enqueue("started")
+        connection.close()
+        with suppress(CommandError):
+            work()
+        connection.close()
+        work_until(lambda: len(states()) + len(incidents()) >= 2)
+        assert states() == ["started"]
 
     def test_an_atomic_task_commits_once(self):
         tasks.errors.append(ValueError())

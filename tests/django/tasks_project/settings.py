@@ -9,6 +9,7 @@ page = Page("docs/guides/django-tasks.md")
 page.run_sync('"default": {')
 page.run_sync('TASKS["once"]')
 TASKS = page["TASKS"]
+page.run_sync('TASKS["repeat"]')
 TASKS["default"]["QUEUES"] = ["default", "pdf"]
 TASKS["default"] |= json.loads(os.environ.get("BACKEND", "{}"))
 

@@ -41,6 +41,8 @@ ALTER TABLE landed.landed_tasks ADD COLUMN retry_after_until BIGINT;
 
 ALTER TABLE landed.landed_tasks ADD COLUMN waiting_since BIGINT;
 
+ALTER TABLE landed.landed_tasks ADD COLUMN run_started_at BIGINT;
+
 ALTER TABLE landed.landed_workers ADD COLUMN functions TEXT DEFAULT '[]' NOT NULL;
 
 ALTER TABLE landed.landed_workers ADD COLUMN has_stopped BOOLEAN DEFAULT false NOT NULL;

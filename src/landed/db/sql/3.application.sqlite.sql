@@ -44,6 +44,8 @@ ALTER TABLE main.landed_tasks ADD COLUMN retry_after_until BIGINT;
 
 ALTER TABLE main.landed_tasks ADD COLUMN waiting_since BIGINT;
 
+ALTER TABLE main.landed_tasks ADD COLUMN run_started_at BIGINT;
+
 ALTER TABLE main.landed_workers ADD COLUMN functions TEXT DEFAULT '[]' NOT NULL;
 
 ALTER TABLE main.landed_workers ADD COLUMN has_stopped BOOLEAN DEFAULT 0 NOT NULL;

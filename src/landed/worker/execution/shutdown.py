@@ -55,6 +55,8 @@ class TaskShutdown(ShutdownPolicy[Sequence[LoadedTask]]):
         if item[0].is_atomic:
             return "Unless it has committed, it is rolled back and runs again."
         text = "Another worker runs it again from its beginning."
+        if item[0].starts_at_most_once:
+            text = "It opens an incident, and runs again only if you retry it."
         if grace.is_embedded:
             text += (
                 " Run long tasks in a separate worker, which waits for them: pass worker=False to "

@@ -1,5 +1,9 @@
+import os
+from datetime import timedelta
+
 import django
 from django.db import connection
+from django.utils import timezone
 
 from landed import Retry
 from shop.models import Order
@@ -52,6 +56,25 @@ async def create_once_async(state):
 
 
 @task
+def crash_once(state):
+    work(state)
+    if Order.objects.filter(state=state).count() == 1:
+        os._exit(9)
+
+
+@task
+def lose_database_once(state):
+    work(state)
+    if len(calls) == 1:
+        with connection.cursor() as cursor:
+            cursor.execute(
+                "SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity "
+                "WHERE datname = current_database() AND pid <> pg_backend_pid()"
+            )
+            cursor.execute("SELECT pg_terminate_backend(pg_backend_pid())")
+
+
+@task
 def remember(*args, **kwargs):
     calls.append((list(args), kwargs))
 
@@ -60,6 +83,12 @@ def remember(*args, **kwargs):
 def remember_connection():
     Order.objects.count()
     calls.append(connection.connection)
+
+
+@task
+def repeat_hourly():
+    calls.append("hourly")
+    repeat_hourly.using(run_after=timezone.now() + timedelta(hours=1)).enqueue()
 
 
 @task

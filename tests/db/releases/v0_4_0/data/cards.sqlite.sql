@@ -131,9 +131,9 @@ CREATE TABLE landed_finished_tasks (
     CONSTRAINT landed_finished_tasks_kind CHECK (kind IN ('job','handler','done','message','alert')),
     CONSTRAINT landed_finished_tasks_state CHECK (state IN ('done','cancelled'))
 );
-INSERT INTO "landed_finished_tasks" VALUES('01a2d92815a773a89b1c2ede360003c0',1798939612583000,NULL,NULL,0,1,'01a2d928159b71f29265c787d8703a09','handler','aggregates.handle/card.added','01a2d928-159b-71f2-9265-c787d8703a09','card.added',NULL,NULL,NULL,'2be10ebded833ba8bf2a8269e7458a46873ffeade036014478a1023f4fb8ccbb','live',NULL,'done',1798939612607000,NULL,NULL,0);
-INSERT INTO "landed_finished_tasks" VALUES('01a2d92815a77f5483dc82d73eade821',1798939612583000,NULL,NULL,0,1,'01a2d928159b73959e0d8c428fd94e7e','handler','aggregates.handle/card.added','01a2d928-159b-7395-9e0d-8c428fd94e7e','card.added',NULL,NULL,NULL,'71c400f32c6a409b9e97ad2d52a542c8faf98920af689a5c8eb67c5641ff58de','live',NULL,'done',1798939612728000,NULL,NULL,0);
-INSERT INTO "landed_finished_tasks" VALUES('01a2d92815a775bf90b8c52704174b44',1798939612583000,NULL,NULL,0,2,'01a2d928159b75e9973d347abcee26a5','handler','aggregates.handle/card.added','01a2d928-159b-75e9-973d-347abcee26a5','card.added',NULL,NULL,NULL,'2be10ebded833ba8bf2a8269e7458a46873ffeade036014478a1023f4fb8ccbb','live',NULL,'done',1798939612813000,NULL,NULL,0);
+INSERT INTO "landed_finished_tasks" VALUES('01a2d962be52718db29955678202f46e',1798943456850000,NULL,NULL,0,1,'01a2d962be3378a3b15d739c901b86d5','handler','aggregates.handle/card.added','01a2d962-be33-78a3-b15d-739c901b86d5','card.added',NULL,NULL,NULL,'9a4e01d16a7718d1792141931e18942c632e327463187156f7c2f188a2f231a2','live',NULL,'done',1798943456949000,NULL,NULL,0);
+INSERT INTO "landed_finished_tasks" VALUES('01a2d962be527f38bf07733fd7bc2ad9',1798943456850000,NULL,NULL,0,1,'01a2d962be3376dbbde49f8aa741a5f1','handler','aggregates.handle/card.added','01a2d962-be33-76db-bde4-9f8aa741a5f1','card.added',NULL,NULL,NULL,'4e4cb70f9ebc47e4c847300d17d31d596a141b51f68d0551b5327ff623cdffe2','live',NULL,'done',1798943457662000,NULL,NULL,0);
+INSERT INTO "landed_finished_tasks" VALUES('01a2d962be527d42b43be16854ddfa47',1798943456850000,NULL,NULL,0,2,'01a2d962be3377e2ab25852ff9819f72','handler','aggregates.handle/card.added','01a2d962-be33-77e2-ab25-852ff9819f72','card.added',NULL,NULL,NULL,'9a4e01d16a7718d1792141931e18942c632e327463187156f7c2f188a2f231a2','live',NULL,'done',1798943457862000,NULL,NULL,0);
 CREATE TABLE landed_functions (
     topic TEXT NOT NULL,
     function TEXT NOT NULL,
@@ -174,7 +174,7 @@ CREATE TABLE landed_lineage (
     is_paused BOOLEAN NOT NULL,
     PRIMARY KEY (id)
 );
-INSERT INTO "landed_lineage" VALUES(1,'{}',8,1798939612883000,'[]',0,0,0);
+INSERT INTO "landed_lineage" VALUES(1,'{}',8,1798943458216000,'[]',0,0,0);
 CREATE TABLE landed_markers (
     due_at BIGINT,
     digest BLOB NOT NULL,
@@ -189,14 +189,14 @@ CREATE TABLE landed_meta (
     value TEXT NOT NULL,
     PRIMARY KEY (name)
 );
-INSERT INTO "landed_meta" VALUES('installation','abbbc67fc44a8e0d7d34b151cead3ddd035e41fee5f6236b44c22bc802aeca24');
-INSERT INTO "landed_meta" VALUES('digest_key','0bce24597558f6e2b7b3eaaace6aa460023a81060afb0ccf3e6b1fb87b4997df');
+INSERT INTO "landed_meta" VALUES('installation','141cdda2a95ac619d42b74d0aa2745345e3fc42dc678f855adfd71a97bc3d032');
+INSERT INTO "landed_meta" VALUES('digest_key','5a703cfd98c9c44627fe2b06ef6a950f57e0e7493c9f1587af8501214cff7651');
 INSERT INTO "landed_meta" VALUES('app_name','cards');
-INSERT INTO "landed_meta" VALUES('digest_key_check','9e44a87e698e0a06dbfa8d67d783f3bf439786e1f8c4a1760268d3855cb4fea9');
+INSERT INTO "landed_meta" VALUES('digest_key_check','14c134b49d754ba8256837b164a750a6139fb60000fa911a4fae05173ffe901f');
 INSERT INTO "landed_meta" VALUES('release','{"handler aggregates.handle/card.added":{"module":"tests.db.releases.v0_1_0.cards","role":"event/aggregates/card.added"},"option tenants":{"key":"off"},"source aggregates":{"module":"tests.db.releases.v0_1_0.cards","role":"source"}}');
 INSERT INTO "landed_meta" VALUES('release/f3970d05a4932475a910d7fe06883d25','');
-INSERT INTO "landed_meta" VALUES('feed_cursor/aggregates','{"log":["bb02d724-7a14-4aca-9e3c-2587c6326857",0],"after":215,"newest_ms":1798939612497,"begun":[0,0]}');
-INSERT INTO "landed_meta" VALUES('newest_us','1798939612906000');
+INSERT INTO "landed_meta" VALUES('feed_cursor/aggregates','{"log":["0b087002-41f4-4b37-a197-97371414e4df",0],"after":215,"newest_ms":1798943456614,"begun":[0,0]}');
+INSERT INTO "landed_meta" VALUES('newest_us','1798943458304000');
 CREATE TABLE landed_migrations (
 	tables TEXT NOT NULL, 
 	version INTEGER NOT NULL, 
@@ -204,9 +204,9 @@ CREATE TABLE landed_migrations (
 	applied_at DATETIME DEFAULT CURRENT_TIMESTAMP, 
 	PRIMARY KEY (tables, version)
 );
-INSERT INTO "landed_migrations" VALUES('core',1,1,'2027-01-03 01:26:51');
-INSERT INTO "landed_migrations" VALUES('core',2,1,'2027-01-03 01:26:51');
-INSERT INTO "landed_migrations" VALUES('core',3,3,'2027-01-03 01:26:51');
+INSERT INTO "landed_migrations" VALUES('core',1,1,'2027-01-03 02:30:52');
+INSERT INTO "landed_migrations" VALUES('core',2,1,'2027-01-03 02:30:52');
+INSERT INTO "landed_migrations" VALUES('core',3,3,'2027-01-03 02:30:53');
 CREATE TABLE landed_order_heads (
     order_domain TEXT NOT NULL,
     order_key TEXT NOT NULL,
@@ -216,8 +216,8 @@ CREATE TABLE landed_order_heads (
     confirmed_at BIGINT,
     PRIMARY KEY (order_domain, order_key)
 );
-INSERT INTO "landed_order_heads" VALUES('source:aggregates','df885791647b7ccef19c3d2624a0d53f',2,NULL,NULL,NULL);
-INSERT INTO "landed_order_heads" VALUES('source:aggregates','9873387db138a514fed57cbae817dbe7',1,NULL,NULL,NULL);
+INSERT INTO "landed_order_heads" VALUES('source:aggregates','b767eb79cae46b77f1f44ccdf814c753',1,NULL,NULL,NULL);
+INSERT INTO "landed_order_heads" VALUES('source:aggregates','b0c39324b40fb049072f8bac35b16856',2,NULL,NULL,NULL);
 CREATE TABLE landed_page_groups (
     group_id TEXT NOT NULL,
     locked_at BIGINT NOT NULL,
@@ -235,7 +235,7 @@ CREATE TABLE landed_projection_cursors (
     checked_at BIGINT NOT NULL,
     PRIMARY KEY (name)
 );
-INSERT INTO "landed_projection_cursors" VALUES('balances',4,'{"log":["bb02d724-7a14-4aca-9e3c-2587c6326857",0],"version":1,"after":215,"anchor":[7,"2180eed055635d61bba6e55f6f9a5c0c46a4567b17ba5a928e24823fb00d1bf7127466901c5351baa55d6828da6fb104/1/1@1798939612274"],"handled":{"card.added":"46a4567b-17ba-5a92-8e24-823fb00d1bf7"},"skipped":["3ce797a1-1702-5793-b8be-171285a45008"],"events":3,"events_before":0}',NULL,1798939612554000);
+INSERT INTO "landed_projection_cursors" VALUES('balances',4,'{"log":["0b087002-41f4-4b37-a197-97371414e4df",0],"version":1,"after":215,"anchor":[7,"2180eed055635d61bba6e55f6f9a5c0c46a4567b17ba5a928e24823fb00d1bf7127466901c5351baa55d6828da6fb104/1/1@1798943454958"],"handled":{"card.added":"46a4567b-17ba-5a92-8e24-823fb00d1bf7"},"skipped":["3ce797a1-1702-5793-b8be-171285a45008"],"events":3,"events_before":0}',NULL,1798943456781000);
 CREATE TABLE landed_projection_versions (
     projection TEXT NOT NULL,
     "key" BLOB NOT NULL,
@@ -322,9 +322,9 @@ CREATE TABLE landed_receipts (
     CONSTRAINT landed_receipts_identity UNIQUE (identity_digest),
     CONSTRAINT landed_receipts_disposition CHECK (disposition IN ('accepted','ignored','quarantined','released','rejected'))
 );
-INSERT INTO "landed_receipts" VALUES('01a2d928159b73959e0d8c428fd94e7e','aggregates',X'0C5C3350EEA940D66E5BF2AF8B8BACEEF928E7C8CA21933A816E5563AECB78A4','aggregates','19bb5827-4ce1-537b-9eff-ebedbda409a3','field','card.added',NULL,'card/other',1798939612274000,NULL,1798939612572000,'jcs-1',X'C93C7BD2EFF9E00400C0AC5C80FAC9EBBE20A538D51E0F152C04C371D1E5E264',72,'application/json','log','log:bb02d724-7a14-4aca-9e3c-2587c6326857','verified','log','7','accepted',NULL,'live',NULL,NULL,1798939612778000,0,'{}',X'7B226576656E74223A7B226E616D65223A226164646564222C226964223A226F74686572222C2264617461223A7B2263656E7473223A3130307D7D2C2276657273696F6E223A317D',0,NULL);
-INSERT INTO "landed_receipts" VALUES('01a2d928159b71f29265c787d8703a09','aggregates',X'98678F61032EDBEB1667E8A941694C13DD2E50205DE1B6A8B0C1AAEF8C71B566','aggregates','4f8b5221-bbf0-52e9-9f5c-bad294c415f2','field','card.added',NULL,'card/gift',1798939612271000,NULL,1798939612572000,'jcs-1',X'022599B270A013EE570CB254BE0BE903FC7A0DDB9ECDF556DF625916A6AECDA1',71,'application/json','log','log:bb02d724-7a14-4aca-9e3c-2587c6326857','verified','log','4','accepted',NULL,'live',NULL,NULL,1798939612778000,0,'{}',X'7B226576656E74223A7B226E616D65223A226164646564222C226964223A2267696674222C2264617461223A7B2263656E7473223A3530307D7D2C2276657273696F6E223A317D',0,NULL);
-INSERT INTO "landed_receipts" VALUES('01a2d928159b75e9973d347abcee26a5','aggregates',X'B4380AA50DE023D9D273722F5410EC803D12C9F649108A15183F3124A1B66C63','aggregates','1e0f235e-07c3-5c88-b2c2-4d3ef06115a2','field','card.added',NULL,'card/gift',1798939612274000,NULL,1798939612572000,'jcs-1',X'135B26B1F043D654F57450754DD48022CB395731D84ABE4F1E23FD7B46F6C9A9',72,'application/json','log','log:bb02d724-7a14-4aca-9e3c-2587c6326857','verified','log','6','accepted',NULL,'live',NULL,NULL,1798939612920000,0,'{}',X'7B226576656E74223A7B226E616D65223A226164646564222C226964223A2267696674222C2264617461223A7B2263656E7473223A2D3130307D7D2C2276657273696F6E223A327D',0,NULL);
+INSERT INTO "landed_receipts" VALUES('01a2d962be3376dbbde49f8aa741a5f1','aggregates',X'3D49719A52DFECD2DF44D2B4C8FF4628F754F5386A116F1C1CA16F56EC02B34B','aggregates','8d72974a-92f4-570a-8e3c-aa837bc62b2c','field','card.added',NULL,'card/other',1798943454958000,NULL,1798943456821000,'jcs-1',X'C25C1B3C0FAEC595038C3E57F99686AFDC7CD2F5C5C27646EB371A7941FD4316',72,'application/json','log','log:0b087002-41f4-4b37-a197-97371414e4df','verified','log','7','accepted',NULL,'live',NULL,NULL,1798943457793000,0,'{}',X'7B226576656E74223A7B226E616D65223A226164646564222C226964223A226F74686572222C2264617461223A7B2263656E7473223A3130307D7D2C2276657273696F6E223A317D',0,NULL);
+INSERT INTO "landed_receipts" VALUES('01a2d962be3378a3b15d739c901b86d5','aggregates',X'0075ADE9627D04CDD5944CBEF45051845A6C5F959CA00BB248542C3D842655BE','aggregates','2725e82a-f119-5fd7-b973-e5d5bd9b4b92','field','card.added',NULL,'card/gift',1798943454950000,NULL,1798943456821000,'jcs-1',X'7F91244C69AD109577F24C23B64A132683BCBE77EDBCD34CE195269FE34D2239',71,'application/json','log','log:0b087002-41f4-4b37-a197-97371414e4df','verified','log','4','accepted',NULL,'live',NULL,NULL,1798943457793000,0,'{}',X'7B226576656E74223A7B226E616D65223A226164646564222C226964223A2267696674222C2264617461223A7B2263656E7473223A3530307D7D2C2276657273696F6E223A317D',0,NULL);
+INSERT INTO "landed_receipts" VALUES('01a2d962be3377e2ab25852ff9819f72','aggregates',X'05FED27FFEB0DA7B853600E0AE03B6AF01F7FBC469C8130FD4A2560E1887B749','aggregates','37aecece-d5f9-5206-958d-7b7e47761423','field','card.added',NULL,'card/gift',1798943454958000,NULL,1798943456821000,'jcs-1',X'CFC473776C0D24A6F6B026ED6766B3FFCFBB997CC402D2AF1044981E5056CC0F',72,'application/json','log','log:0b087002-41f4-4b37-a197-97371414e4df','verified','log','6','accepted',NULL,'live',NULL,NULL,1798943458350000,0,'{}',X'7B226576656E74223A7B226E616D65223A226164646564222C226964223A2267696674222C2264617461223A7B2263656E7473223A2D3130307D7D2C2276657273696F6E223A327D',0,NULL);
 CREATE TABLE landed_reconciliations (
     reconciliation_id CHAR(32) NOT NULL,
     effect_id CHAR(32) NOT NULL,
@@ -362,13 +362,13 @@ CREATE TABLE landed_stats (
     duration_us BIGINT NOT NULL,
     PRIMARY KEY (period_s, function, start_at, kind, outcome, bucket_ms)
 );
-INSERT INTO "landed_stats" VALUES(0,'aggregates.handle/card.added',0,'handler','succeeded',5,1,4348);
-INSERT INTO "landed_stats" VALUES(0,'aggregates.handle/card.added',0,'handler','succeeded',25,1,5270);
-INSERT INTO "landed_stats" VALUES(0,'aggregates.handle/card.added',0,'handler','succeeded',250,1,117971);
-INSERT INTO "landed_stats" VALUES(60,'',1798939560000000,'handler','succeeded',0,3,127589);
-INSERT INTO "landed_stats" VALUES(60,'aggregates.handle/card.added',1798939560000000,'handler','succeeded',0,3,127589);
-INSERT INTO "landed_stats" VALUES(3600,'',1798938000000000,'handler','succeeded',0,3,127589);
-INSERT INTO "landed_stats" VALUES(3600,'aggregates.handle/card.added',1798938000000000,'handler','succeeded',0,3,127589);
+INSERT INTO "landed_stats" VALUES(0,'aggregates.handle/card.added',0,'handler','succeeded',100,1,44516);
+INSERT INTO "landed_stats" VALUES(0,'aggregates.handle/card.added',0,'handler','succeeded',250,1,149004);
+INSERT INTO "landed_stats" VALUES(0,'aggregates.handle/card.added',0,'handler','succeeded',1000,1,594642);
+INSERT INTO "landed_stats" VALUES(60,'',1798943400000000,'handler','succeeded',0,3,788162);
+INSERT INTO "landed_stats" VALUES(60,'aggregates.handle/card.added',1798943400000000,'handler','succeeded',0,3,788162);
+INSERT INTO "landed_stats" VALUES(3600,'',1798941600000000,'handler','succeeded',0,3,788162);
+INSERT INTO "landed_stats" VALUES(3600,'aggregates.handle/card.added',1798941600000000,'handler','succeeded',0,3,788162);
 CREATE TABLE landed_tasks (
     task_id CHAR(32) NOT NULL,
     created_at BIGINT NOT NULL,
@@ -400,7 +400,7 @@ CREATE TABLE landed_tasks (
     run_lock BIGINT,
     last_error TEXT,
     error_location TEXT,
-    traceparent TEXT, is_blocked BOOLEAN DEFAULT 0 NOT NULL, lost_workers BIGINT DEFAULT 0 NOT NULL, interruptions BIGINT DEFAULT 0 NOT NULL, retry_after_until BIGINT, waiting_since BIGINT,
+    traceparent TEXT, is_blocked BOOLEAN DEFAULT 0 NOT NULL, lost_workers BIGINT DEFAULT 0 NOT NULL, interruptions BIGINT DEFAULT 0 NOT NULL, retry_after_until BIGINT, waiting_since BIGINT, run_started_at BIGINT,
     PRIMARY KEY (task_id),
     CONSTRAINT landed_tasks_kind CHECK (kind IN ('job','handler','done','message','alert','effect','placeholder')),
     CONSTRAINT landed_tasks_state CHECK (state IN ('queued','parked'))
