@@ -108,10 +108,10 @@ async def ask(db: AsyncSession, user: str, prompt: str) -> int:
 async def settle(result: Result, db: AsyncSession) -> None:
     answer = await db.get_one(Answer, result.arguments["answer"])
     account = await db.get_one(Account, answer.user, with_for_update=True)
-    if result.succeeded:
+    if result.succeeded and result.value:  # an operator's decision may have no value
         answer.state, answer.text = "ready", result.value["text"]
         account.credits += answer.reserved - result.value["tokens"]
-    else:  # False or None: the provider may bill you, but your user has no answer
+    else:  # the provider may bill you, but your user has no answer
         answer.state = "failed"
         account.credits += answer.reserved
 

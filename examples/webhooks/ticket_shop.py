@@ -254,7 +254,7 @@ async def pay(order_id: int, user: User) -> dict:
     if order.state != "reserved":
         raise HTTPException(409, f"this order is {order.state}")
     result = await checkout.now(order.id, cents=order.cents)
-    if not result.succeeded:
+    if not result.succeeded or not result.value:
         raise HTTPException(503 if result.succeeded is None else 502, "no response from Stripe yet")
     return {"url": result.value["url"]}
 

@@ -67,7 +67,7 @@ class Handler(BaseHTTPRequestHandler):
                     return
                 if fault == "overloaded" and self.server.calls[prompt] < 3:
                     self.send_event(error={"message": "Overloaded", "type": "server_error"})
-                self.send_event(usage={"completion_tokens": TOKENS})
+                self.send_event(usage={"completion_tokens": None if fault == "odd" else TOKENS})
                 self.write("data: [DONE]\n\n")
             self.write("")
 
@@ -141,6 +141,22 @@ def test_a_broken_stream_is_resent_and_a_refusal_releases_its_credits(
         assert [wait_for_answer(client, id) for id in ids] == [ANSWER] * 3 + [None]
         service.check_balance(answers=3)
     assert provider.calls == calls
+
+
+def test_a_call_that_an_operator_confirms_without_its_answer_releases_its_credits(
+    provider, empty_postgres, tmp_path
+):
+    with Service(provider, empty_postgres, tmp_path) as service:
+        _, client = service.serve("answers:app")
+        id = ask(client, "odd")
+        find_effect = "SELECT subject_id FROM landed.landed_incidents"
+        effect = wait_for("the incident", lambda: service.query(find_effect))
+        resolve = "incidents", "resolve", effect, "mark-succeeded", "--reason", "billed"
+        assert (
+            service.start("landed", *resolve, "--no-approver", "--app", "answers:app").wait() == 0
+        )
+        assert wait_for_answer(client, id) is None
+        assert service.query("SELECT credits FROM accounts") == CREDITS
 
 
 def test_the_calls_of_a_killed_worker_are_resent_side_by_side_and_settled_once(

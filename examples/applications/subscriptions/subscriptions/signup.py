@@ -83,7 +83,7 @@ async def create_customer(api: ApiClient, account: int, email: str, payment_meth
 @create_customer.done
 async def customer_created(result: Result, db: AsyncSession) -> None:
     account = await db.get_one(Account, result.arguments["account"])
-    if result.succeeded:
+    if result.succeeded and result.value:  # an operator's decision may have no value
         account.stripe_customer = customer = result.value["id"]
         await subscribe.later(db, account.id, customer, settings.STRIPE_PRICE)
     else:
@@ -105,7 +105,8 @@ async def subscribe(api: ApiClient, account: int, customer: str, price: str):
 @subscribe.done
 async def subscribed(result: Result, db: AsyncSession) -> None:
     account = await db.get_one(Account, result.arguments["account"])
-    if result.succeeded is None:  # an operator gave up, and the customer may have paid
+    # An operator gave up, or confirmed it without a value. The customer may have paid.
+    if result.succeeded is None or (result.succeeded and not result.value):
         account.state = "needs_review"
     elif result.succeeded:
         payments = result.value["latest_invoice"]["payments"]["data"]
