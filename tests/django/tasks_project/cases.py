@@ -21,8 +21,11 @@ from django.test import TestCase, TransactionTestCase
 from shop.effects import landed
 from shop.models import Order
 
+from landed import Retry, StorageError
+from landed.db.database import Database
 from landed.django import idle_connections
 from landed.testing import harness_sync
+from landed.worker.store.claims import mark_started
 from shop import tasks
 from tests.support.pages import Page
 
@@ -201,6 +204,24 @@ class WithAWorker(Recording, TransactionTestCase):
         connection.close()
         work_until(lambda: len(states()) + len(incidents()) >= 2)
         assert states() == ["started"]
+
+    def test_a_lost_commit_of_the_worker_neither_parks_nor_repeats_a_task(self):
+        transact = Database.transact
+        faults = ["start", "wait"]
+
+        async def lose_commits(database, write, **options):
+            if faults == ["wait"] and getattr(write, "__name__", "") == "write_if_held":
+                raise StorageError(faults.pop(), is_outcome_known=False)
+            result = await transact(database, write, **options)
+            if "start" in faults and getattr(write, "func", None) is mark_started:
+                raise StorageError(faults.pop(0), is_outcome_known=False)
+            return result
+
+        tasks.errors.append(Retry(after=0))
+        tasks.create.enqueue("polled")
+        with patch.object(Database, "transact", lose_commits):
+            work_until(lambda: "SUCCESSFUL" in self.statuses() or incidents())
+        assert (faults, states(), incidents()) == ([], ["polled"] * 2, [])
 
     def test_an_atomic_task_commits_once(self):
         tasks.errors.append(ValueError())
