@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import Final, NamedTuple
+from typing import NamedTuple
 from uuid import UUID
 
 from sqlalchemy import Connection, RowMapping, select, update
@@ -11,6 +11,7 @@ from sqlalchemy import Connection, RowMapping, select, update
 from landed._internal.task_errors import ActionRejectedError
 from landed.db.connection import AppConnection
 from landed.db.engines import call_blocking
+from landed.db.stored_texts import StoredText
 from landed.db.tables import quarantine, receipts
 from landed.db.types import check_row
 from landed.inbox.classification import (
@@ -31,8 +32,6 @@ from landed.inbox.receipts import (
     store_receipts,
     stored_headers,
 )
-
-PARSED: Final = "parsed later, and stored as new events"
 
 
 class ReleaseResult(NamedTuple):
@@ -110,7 +109,7 @@ def release(
         if position is not None:
             arrivals[0] = replace(arrivals[0], position=position)
         store_receipts(db, arrivals)
-        _finish(db, receipt_id, disposition="released", reason=PARSED)
+        _finish(db, receipt_id, disposition="released", reason=StoredText.PARSED_LATER)
         return ReleaseResult(receipt_id, ())
     (arrival,) = arrivals
     if isinstance(arrival.disposition, IgnoredEvent):

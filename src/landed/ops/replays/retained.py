@@ -16,10 +16,11 @@ from sqlalchemy import Connection, Select, select
 from landed._internal.task_errors import ActionRejectedError, TooOldError
 from landed.db.connection import AppConnection
 from landed.db.database import Database
+from landed.db.stored_texts import StoredText
 from landed.db.tables import receipts
 from landed.inbox.classification import TYPE_IGNORED
 from landed.inbox.compacted import deleted_until
-from landed.inbox.quarantine import PARSED, reclassify, stored_event
+from landed.inbox.quarantine import reclassify, stored_event
 from landed.inbox.receipts import (
     accept_ignored,
     first_attempt_positions,
@@ -205,7 +206,7 @@ def _select_replayable() -> Select[Any]:
         receipts.c.disposition.in_(("accepted", "released", "ignored")),
         (receipts.c.disposition != "ignored")
         | (receipts.c.disposition_reason == TYPE_IGNORED.reason),
-        receipts.c.disposition_reason.is_distinct_from(PARSED),
+        receipts.c.disposition_reason.is_distinct_from(StoredText.PARSED_LATER),
     )
 
 

@@ -12,6 +12,7 @@ from sqlalchemy import delete, func, select
 
 from landed._internal.config import prepare_error
 from landed.db.connection import AppConnection, insert_into
+from landed.db.stored_texts import StoredText
 from landed.db.tables import attempts, tasks
 
 FAILED: Final = "failed"
@@ -69,7 +70,7 @@ def failing_for_us(db: AppConnection, task_id: UUID) -> int:
     return db.conn.scalar(select(span).where(attempts.c.task_id == task_id)) or 0
 
 
-def count_interrupted(db: AppConnection, task_id: UUID, error: str) -> int:
+def count_interrupted(db: AppConnection, task_id: UUID, error: StoredText) -> int:
     """Return how many of a task's retained attempts were interrupted with this error."""
     is_chosen = attempts.c.task_id == task_id, attempts.c.outcome == INTERRUPTED
     return db.conn.scalars(select(attempts.c.error).where(*is_chosen)).all().count(error)
