@@ -16,8 +16,8 @@ django.setup()
 """
 
 
-def run_django(url: str, code: str) -> str:
-    """Run ``code`` in a project that has only Landed, and return its output."""
+def build_django_script(url: str, code: str) -> str:
+    """Return a script that runs ``code`` in a project that has only Landed."""
     parts = make_url(url)
     database = {
         "ENGINE": "django.db.backends." + parts.get_backend_name().replace("sqlite", "sqlite3"),
@@ -26,6 +26,11 @@ def run_django(url: str, code: str) -> str:
         "HOST": parts.query.get("host", parts.host),
         "PORT": parts.port,
     }
-    done = forked.run([sys.executable, "-c", _SETUP.format(database=database) + code], timeout=120)
+    return _SETUP.format(database=database) + code
+
+
+def run_django(url: str, code: str) -> str:
+    """Run ``code`` in a project that has only Landed, and return its output."""
+    done = forked.run([sys.executable, "-c", build_django_script(url, code)], timeout=120)
     assert done.returncode == 0, done.stderr
     return done.stdout

@@ -1,4 +1,4 @@
-"""The wheels of earlier releases, and a deployment on each database."""
+"""The wheel of the previous release, and a deployment on each database."""
 
 import subprocess
 import sys
@@ -14,17 +14,8 @@ from tests.system.upgrade.deployment import ROOT, Deployment
 
 @pytest.fixture(scope="session")
 def old(tmp_path_factory) -> Path:
-    """The folder in which 0.3.0 is installed."""
-    return install_wheel(tmp_path_factory.mktemp("old"), "a86950cf")
-
-
-@pytest.fixture(scope="session")
-def older(tmp_path_factory) -> Path:
-    """The folder in which 0.2.0 is installed."""
-    return install_wheel(tmp_path_factory.mktemp("older"), "8b7caa05")
-
-
-def install_wheel(folder: Path, commit: str) -> Path:
+    """The folder in which the wheel of 0.4.0 is installed."""
+    folder, commit = tmp_path_factory.mktemp("old"), "ceaf1ec8"
     archive = ["git", "archive", "--prefix=landed/", "-o", folder / "landed.tar", commit]
     if subprocess.run(archive, cwd=ROOT, check=False, timeout=600).returncode:
         pytest.fail(

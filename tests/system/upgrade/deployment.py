@@ -110,11 +110,10 @@ class Deployment:
             status = -signal.SIGTERM if "uvicorn" in process.popen.args else 0
             assert process.popen.wait(WITHIN_S) == status, process.log
 
-    def run(self, release: Path, command: str, status: int = 0) -> str:
-        """Run a release's ``landed`` command, and return its output."""
+    def run(self, release: Path, command: str) -> None:
+        """Run a release's ``landed`` command, which must succeed."""
         process = self._start(release, "landed", *command.split())
-        assert process.popen.wait(WITHIN_S) == status, process.log.read_text()
-        return process.log.read_text()
+        assert process.popen.wait(WITHIN_S) == 0, process.log.read_text()
 
     def read_dashboard(self, release: Path, path: str) -> dict:
         return self.http.get(f"{self.urls[release]}/landed/api/{path}").raise_for_status().json()

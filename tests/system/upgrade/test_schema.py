@@ -1,53 +1,61 @@
-"""A database of 0.3.0 migrates to the schema of a new one, which 0.3.0 refuses."""
+"""The tables and the migration histories that the real 0.4.0 has created need no migration."""
 
 import os
 import subprocess
 import sys
-from pathlib import Path
 
 import pytest
 
 from tests.support.database_tools import databases  # noqa: F401
+from tests.support.django_migrations import build_django_script
 from tests.system.upgrade.deployment import NEW
 
 # ruff: noqa: F811  # the fixture `databases`
 pytestmark = pytest.mark.timeout(900)
 
-
-def run(release, url, *arguments):
-    return subprocess.run(
-        [sys.executable, "-m", *arguments],
-        env=os.environ | {"PYTHONPATH": str(release), "BANK_URL": url},
-        cwd=Path(__file__).parent,
-        capture_output=True,
-        text=True,
-        timeout=120,
-        check=False,
-    )
-
-
-def migrate(release, url, *options):
-    done = run(release, url, "landed", "migrate", "--database", url, *options)
-    assert done.returncode == 0, done.stderr
+_ALEMBIC = """
+from alembic.migration import MigrationContext
+from alembic.operations import Operations
+from sqlalchemy import create_engine
+from landed.alembic import upgrade
+with create_engine({url!r}).begin() as conn, Operations.context(MigrationContext.configure(conn)):
+    upgrade(version=1, role={role!r})
+    if conn.dialect.name == "postgresql":
+        upgrade(version=1, role={role!r}, tables="log")
+    upgrade(version=2, may_commit=True)
+    upgrade(version=3, may_commit=True)
+"""
 
 
-def test_a_migrated_database_has_the_definitions_grants_and_versions_of_a_new_one(old, databases):
-    role = ["--role", databases.role()] if databases.cluster else []
-    migrated, new = databases.create(), databases.create()
-    migrate(old, migrated, *role)
-    migrate(NEW, migrated)  # the role keeps its privileges, and gets those of the new table
-    migrate(NEW, new, *role)
-    assert databases.catalog(migrated) == databases.catalog(new)
+def run(release, *arguments):
+    environment = os.environ | {"PYTHONPATH": str(release)}
+    subprocess.run([sys.executable, *arguments], env=environment, timeout=120, check=True)
 
 
-def test_the_old_release_refuses_the_new_schema_and_changes_nothing(old, databases):
-    url = databases.create()
-    assert run(old, url, "bank", "a:paid:1").returncode == 0
-    migrate(NEW, url)
-    before = databases.dump(url)
-    commands = "bank b:paid:1", "landed worker bank:landed", f"landed migrate --database {url}"
-    for command in commands:
-        done = run(old, url, *command.split())
-        assert done.returncode != 0
-        assert "newer release" in " ".join(done.stderr.split())
-    assert databases.dump(url) == before
+def by_command(release, url, role):
+    run(release, "-m", "landed", "migrate", "--database", url, *(["--role", role] if role else []))
+
+
+def by_alembic(release, url, role):
+    run(release, "-c", _ALEMBIC.format(url=url, role=role))
+
+
+def by_django(release, url, role):
+    run(release, "-c", build_django_script(url, "call_command('migrate')"))
+    by_command(release, url, role)
+
+
+@pytest.mark.parametrize("tool", [by_command, by_alembic, by_django])
+def test_both_releases_create_the_same_schema_and_grants_and_accept_each_others(
+    old, databases, tool
+):
+    role = databases.cluster and databases.role()
+    urls = {release: databases.create() for release in (old, NEW)}
+    for release, url in urls.items():
+        tool(release, url, role)
+    assert databases.catalog(urls[NEW]) == databases.catalog(urls[old])
+
+    for release, url in zip((NEW, old), urls.values(), strict=True):
+        before = databases.dump(url)
+        tool(release, url, role)
+        assert databases.dump(url) == before
