@@ -1,4 +1,4 @@
-"""Creating the tables of the log and its projections, and opening those of release 0.2.0."""
+"""Creating the tables of the log and its projections, and opening existing ones."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Check that Landed's tables have schema version 2."""
+"""An empty step, on which the migrations of a project may depend."""
 
 from django.db import migrations
 
@@ -6,8 +6,7 @@ from landed.django import tables
 
 
 class Migration(migrations.Migration):  # type: ignore[misc]
-    """Rejects the tables of 0.1.0, whose first migration created version 1."""
+    """Changes nothing in either direction, because the first migration creates version 3."""
 
-    atomic = False
     dependencies = (("landed", "0001_initial"),)
     operations = (tables.UpgradeTables(2),)

@@ -1,4 +1,4 @@
-"""Upgrade Landed's tables to schema version 3. Back up the database, and stop all processes first."""
+"""An empty step, on which the migrations of a project may depend."""
 
 from django.db import migrations
 
@@ -6,8 +6,7 @@ from landed.django import tables
 
 
 class Migration(migrations.Migration):  # type: ignore[misc]
-    """Converts the stored work in one transaction. It cannot be reversed."""
+    """Changes nothing in either direction, because the first migration creates version 3."""
 
-    atomic = False
     dependencies = (("landed", "0002_version_2"),)
     operations = (tables.UpgradeTables(3),)

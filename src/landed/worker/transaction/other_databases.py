@@ -33,14 +33,11 @@ def is_test_running() -> bool:
     return "PYTEST_CURRENT_TEST" in os.environ or FROM_TEST_CLIENT.get()
 
 
-def has_tables(conn: Connection) -> bool:
-    """Return whether a connection's database has the tables for jobs, effects and messages."""
-    return inspect(conn).has_table(meta.name, schema_on(conn))
-
-
 def check_has_tables(conn: Connection) -> None:
     """Raise ``ConfigurationError`` unless a second address, such as a pooler's, leads to Landed's tables."""
-    if conn.engine.pool not in _pools_with_tables and not has_tables(conn):
+    if conn.engine.pool not in _pools_with_tables and not inspect(conn).has_table(
+        meta.name, schema_on(conn)
+    ):
         raise ConfigurationError(
             f"This session's database, {conn.engine.url.database}, is not the one that Landed was given, "
             "so no worker would run the work. Use a session from Landed's sessionmaker. In a test, use "

@@ -1,4 +1,4 @@
-"""The event-sourced application that wrote the stored log and the device's queue of release 0.1.0.
+"""The event-sourced application that writes the stored log and the device's queue of each release.
 
 Its names are part of that data, and so is this module's name. Change this file only to replace an
 interface that a release has removed.

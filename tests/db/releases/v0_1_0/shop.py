@@ -1,4 +1,4 @@
-"""The application that wrote the stored data of release 0.1.0, with one function of each kind.
+"""The application that writes the stored data of each release, with one function of each kind.
 
 Its names are part of that data, and so is this module's name. Change this file only to replace an
 interface that a release has removed.
