@@ -62,12 +62,7 @@ def is_new(parts: StatementParts, kind: str, *identity: Any) -> ColumnElement[bo
         is_known: ColumnElement[bool] = function(parts["marker"], *identity, type_=FLAG)
         return ~is_known
     # SQLite has one writer, so no row can be deleted during the insert.
-    return ~has(parts["marker"])
-
-
-def has(digest: bytes | ColumnElement[bytes]) -> ColumnElement[bool]:
-    """Return the SQL condition that a marker with this digest exists."""
-    return exists().where(markers.c.digest == digest)
+    return ~exists().where(markers.c.digest == parts["marker"])
 
 
 def find(conn: Connection, digest: bytes) -> Marker | None:

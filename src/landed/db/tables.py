@@ -811,7 +811,7 @@ workers: Final = Table(
     string("functions", default="[]"),
     Column("has_stopped", Boolean, nullable=False, server_default=false()),
 )
-"""The heartbeat of each worker. It shows which functions are served, and keeps a migration that needs a stop from starting."""
+"""The heartbeat of each worker. It shows which functions are served."""
 
 
 queues: Final = Table(
