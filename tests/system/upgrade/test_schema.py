@@ -16,11 +16,11 @@ pytestmark = pytest.mark.timeout(900)
 _ALEMBIC = """
 from alembic.migration import MigrationContext
 from alembic.operations import Operations
-from sqlalchemy import create_engine
+from sqlalchemy import create_engine, inspect
 from landed.alembic import upgrade
 with create_engine({url!r}).begin() as conn, Operations.context(MigrationContext.configure(conn)):
     upgrade(version=1, role={role!r})
-    if conn.dialect.name == "postgresql":
+    if conn.dialect.name == "postgresql" and not inspect(conn).has_table("landed_log", "landed"):
         upgrade(version=1, role={role!r}, tables="log")
     upgrade(version=2, may_commit=True)
     upgrade(version=3, may_commit=True)
