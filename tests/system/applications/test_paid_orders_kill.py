@@ -18,7 +18,7 @@ pytestmark = pytest.mark.slow
 SECRET = "whsec_of_a_shop_that_dies"
 PATIENCE_S = 200
 LIFE_S = 0.5
-"""The minimum number of kills of the application."""
+"""The expected time between two kills, over which the deliveries are spread."""
 
 
 @pytest.mark.parametrize(
@@ -66,12 +66,16 @@ async def test_each_order_is_charged_under_one_idempotency_key_and_emailed_at_mo
 
 
 async def unknown(http: httpx.AsyncClient) -> set[str]:
-    """The orders whose mail was being sent at a kill. It is not resent automatically, and has an incident."""
+    """Return the orders whose mail was being sent at a kill. It is not resent, and has an incident."""
+    items = []
     try:
-        todo = (await http.get("/landed/api/incidents")).json()
+        # One kill can interrupt several mails, which then share an incident.
+        for incident in (await http.get("/landed/api/incidents")).json()["incidents"]:
+            response = await http.get(f"/landed/api/incidents/{incident['id']}/items")
+            items += response.raise_for_status().json()["items"]
     except httpx.HTTPError:
         return set()
-    return {matter["subject"].removeprefix("order/") for matter in todo["incidents"]}
+    return {item["subject"].removeprefix("order/") for item in items}
 
 
 async def deliver(http: httpx.AsyncClient, order: int, after_s: float) -> None:
