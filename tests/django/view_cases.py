@@ -10,7 +10,7 @@ import pytest
 from django.conf import settings
 from django.core import checks
 from django.db import connection, transaction
-from django.http import HttpResponse
+from django.http import HttpResponse, StreamingHttpResponse
 from django.test import RequestFactory, override_settings
 from django.views import View
 from sqlalchemy import make_url
@@ -121,8 +121,13 @@ def sync_only(get_response):
     return lambda request: get_response(request)  # noqa: PLW0108  # not a coroutine function
 
 
-@pytest.mark.parametrize("has_key", [True, False])
-async def test_under_asgi_a_disconnect_cancels_only_a_view_without_a_key(site, has_key):
+@pytest.mark.parametrize(
+    ("has_key", "is_stream", "state"),
+    [(True, False, "completed"), (True, True, "unknown"), (False, False, "absent")],
+)
+async def test_under_asgi_a_disconnect_cancels_only_a_view_without_a_key(
+    site, has_key, is_stream, state
+):
     from django.core.asgi import get_asgi_application
 
     started, resumed, ends = threading.Event(), threading.Event(), []
@@ -132,7 +137,7 @@ async def test_under_asgi_a_disconnect_cancels_only_a_view_without_a_key(site, h
         started.set()
         await asyncio.to_thread(resumed.wait, 30 if has_key else 2)
         ends.append("completed")
-        return HttpResponse(status=201)
+        return StreamingHttpResponse([b"x"]) if is_stream else HttpResponse(status=201)
 
     site.add_view(path := f"/{site.name}", view)
     with override_settings(MIDDLEWARE=["landed.django.AsgiMiddleware", f"{__name__}.sync_only"]):
@@ -150,4 +155,4 @@ async def test_under_asgi_a_disconnect_cancels_only_a_view_without_a_key(site, h
     await app({"type": "http", "method": "POST", "path": path, "headers": headers}, receive, None)
     resumed.set()
     status = await site.landed.key_status("k", caller=site.name)
-    assert (ends, status.state) == ((["completed"], "completed") if has_key else ([], "absent"))
+    assert (ends, status.state) == (["completed"] * has_key, state)

@@ -43,6 +43,36 @@ class Incoming(NamedTuple):
     take_key: Callable[[], Any]
 
 
+def allow_leaving(app):
+    """Return an ASGI application whose client disconnects if its request has the header ``Leave``.
+
+    With ``early``, that follows the request's body. With ``late``, it follows the first part of the response's.
+    """
+
+    async def serve(scope, receive, send):
+        when = dict(scope.get("headers", ())).get(b"leave")
+        if when is None:
+            return await app(scope, receive, send)
+        has_left, messages = asyncio.Event(), [{"type": "http.request"}]
+
+        async def receive_until_left():
+            if messages:
+                if when == b"early":
+                    has_left.set()
+                return messages.pop()
+            await has_left.wait()
+            return {"type": "http.disconnect"}
+
+        async def discard(message):
+            if message["type"] == "http.response.body":
+                has_left.set()
+            await asyncio.sleep(0)
+
+        return await app(scope, receive_until_left, discard)
+
+    return serve
+
+
 class Site:
     """An application with a new ``Landed``. The header ``User`` names the caller."""
 
@@ -82,13 +112,19 @@ class Site:
         return self._sender(path)
 
     def _sender(self, path: str) -> Callable[..., httpx.Response]:
-        def send(key="k", *, user="ann", method="POST", headers=(), **request):
+        def send(key="k", *, user="ann", method="POST", headers=(), leaves="", **request):
+            """``leaves`` is a value of the header of ``allow_leaving``."""
             given = {"Idempotency-Key": key, "User": user and f"{user}-{self.name}"}
             pairs = [
                 *((name, value) for name, value in given.items() if value is not None),
                 *headers,
             ]
-            return self.http.request(method, path, headers=pairs, **request)
+            if not leaves:
+                return self.http.request(method, path, headers=pairs, **request)
+            # A WSGI application learns of a disconnect only when the server closes its body.
+            with self.http.stream(method, path, headers=[*pairs, ("Leave", leaves)]) as response:
+                next(response.iter_raw(), None)
+            return None
 
         return send
 
@@ -127,7 +163,9 @@ class FastApiSite(Site):
             fastapi.FastAPI(),
         )
         install(self.landed, self.app)
-        self.http = self.stack.enter_context(TestClient(self.app, raise_server_exceptions=False))
+        self.http = self.stack.enter_context(
+            TestClient(allow_leaving(self.app), raise_server_exceptions=False)
+        )
         self.stack.callback(self.landed.close_sync)
 
     def add_route(self, path, handle, decorate):
@@ -247,7 +285,9 @@ class DjangoSite(Site):
             transport=httpx.WSGITransport(get_wsgi_application()), base_url="http://shop"
         )
         if self.is_async:
-            self.http = TestClient(get_asgi_application(), raise_server_exceptions=False)
+            self.http = TestClient(
+                allow_leaving(get_asgi_application()), raise_server_exceptions=False
+            )
 
     def add_view(self, path, view):
         from django import urls
@@ -265,7 +305,8 @@ class DjangoSite(Site):
             )
         )
         content = reply.body
-        if self.is_async and not isinstance(content, bytes):
+        is_file = "Content-Length" in (reply.headers or ())  # `FileResponse` is synchronous
+        if self.is_async and not isinstance(content, bytes) and not is_file:
             content = _iterate(content)
         kind = HttpResponse if isinstance(content, bytes) else StreamingHttpResponse
         return kind(content, status=reply.status, headers=reply.headers)

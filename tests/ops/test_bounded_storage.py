@@ -396,7 +396,7 @@ def test_idempotent_requests_erase_expired_stored_responses_when_no_worker_runs(
     with pytest.raises(KeyProblem, match="different request"):
         run_keyed(landed, order, "old", item="another")
     if erased:
-        with pytest.raises(KeyProblem, match="completed, but its result has been erased"):
+        with pytest.raises(KeyProblem, match="completed, but its result is not stored"):
             run_keyed(landed, order, "old", item="old")
     assert orders == ["old", "recent", "third"]
 

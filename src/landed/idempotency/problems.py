@@ -42,7 +42,7 @@ STATUS_OF: Final = {
 _DETAILS: Final = {
     ProblemCode.UNAUTHENTICATED: "Authentication is required.",
     ProblemCode.EXPIRED: "The deadline in the request's Landed-Expires header has passed, so it was not run.",
-    ProblemCode.RESPONSE_EXPIRED: "The operation has completed, but its result has been erased.",
+    ProblemCode.RESPONSE_EXPIRED: "The operation has completed, but its result is not stored.",
     ProblemCode.TOMBSTONED: "This idempotency key was permanently blocked, so no request with it can run.",
     ProblemCode.KEY_REUSED: (
         "This idempotency key was used for a different request. Use a new key for each operation."
