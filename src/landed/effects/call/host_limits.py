@@ -118,6 +118,10 @@ class HostLimiter:
         """Return the lock that a resend holds while it probes its host for an operator."""
         return self._last_host_of(effect_id).probe_lock
 
+    def is_open_for(self, effect_id: UUID) -> bool:
+        """Return whether the circuit breaker of an effect's host is open."""
+        return self._is_open(self._last_host_of(effect_id))
+
     async def needs_probe(self, effect_id: UUID) -> bool:
         """Return whether the circuit breaker of an effect's host is open, after any probe in progress."""
         host = self._last_host_of(effect_id)
