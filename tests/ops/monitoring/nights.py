@@ -1,20 +1,25 @@
 """An application whose nights pass on the harness's clock. All times are minutes."""
 
+import inspect
 import json
+import math
 import sys
 from contextlib import AsyncExitStack, suppress
 
 import httpx
-from sqlalchemy import func, select
+import pytest
+from sqlalchemy import case, func, select
 from sqlalchemy.orm import Session
 
-from landed import Api, Found, NotFound, ReceivedEvent
+from landed import Api, Found, NotFound, ReceivedEvent, Result
 from landed.providers import Webhook
 from landed.testing import harness
 from tests.support.internals import tasks
 from tests.support.sample_app import SampleApp
 
 DAY = 86_400
+REFUSED = httpx.ConnectError("Connection refused")
+TIMEOUT = httpx.ReadTimeout("timed out")
 
 
 class JobError(Exception):
@@ -28,6 +33,7 @@ class Shop(SampleApp):
         super().__init__(app_db)
         self.pages: list[int] = []
         self.is_pager_up = lambda: True
+        self.number = 0
         self._stack = stack
         self._count = 0
         self._responders = {}
@@ -38,13 +44,13 @@ class Shop(SampleApp):
                 raise ConnectionError
             self.pages.append(round(self.now))
 
-    def effect(self, api, name, status, lookup=None, final_after=None):
-        """Declare an effect. ``status`` and ``lookup`` are statuses, or functions that return one."""
+    def effect(self, api, name, status, lookup=None, final_after=None, url="", **options):
+        """Declare an effect. ``status`` and ``lookup`` are as in ``respond``, and ``None`` is a bug."""
 
         def call(api, n: int):
             if status is None:
                 raise KeyError("a bug")
-            return api.post(f"/{n}")
+            return api.post(f"{url}/{n}")
 
         def find(api, n: int):
             response = api.get(f"/{n}")
@@ -54,15 +60,37 @@ class Shop(SampleApp):
                 else Found(response.raise_for_status().json())
             )
 
-        def respond(request):
-            chosen = status if request.method == "POST" else lookup
-            return httpx.Response(chosen() if callable(chosen) else chosen, json={})
-
-        effect = self.landed.effect(api, key="{n}", name=name)(call)
+        effect = self.landed.effect(api, key="{n}", name=name, **options)(call)
         if lookup:
             effect.lookup(final_after=final_after)(find)
-        self._responders[effect] = respond
+        self.respond(effect, status, lookup)
         return effect
+
+    def respond(self, effect, status, lookup=None) -> None:
+        """Set the responses to an effect's writes and lookups.
+
+        Each is a status, an error to raise, or a function that returns one. That function can read the
+        number of the call, from 1, in ``number``.
+        """
+
+        def respond(request):
+            self.number = int(request.url.path[1:])
+            chosen = status if request.method == "POST" else lookup
+            chosen = chosen() if callable(chosen) else chosen
+            if isinstance(chosen, Exception):
+                raise chosen.with_traceback(None)
+            return httpx.Response(chosen, json={})
+
+        self._responders[effect] = respond
+
+    def job(self, name, find_error, **options):
+        """Declare a job that raises the result of ``find_error``, unless that is false."""
+
+        def run(db: Session, n: int):
+            if error := find_error():
+                raise error
+
+        return self.landed.job(name=name, **options)(run)
 
     def source(self) -> None:
         def read(_headers, body):
@@ -87,7 +115,7 @@ class Shop(SampleApp):
         self._harness._loops = [
             loop
             for loop in self._harness._loops
-            if loop.name.startswith(("handle", "effect", "recon"))
+            if loop.name.startswith(("handle", "effect", "recon", "cron"))
         ]
         self._began = self._harness.now
         self._pager = self.landed.worker(queues=["alert"], concurrency=1)
@@ -102,17 +130,41 @@ class Shop(SampleApp):
         self._count += 1
         self.enqueue(function, self._count)
 
+    async def enqueue_until(self, function, end: float, *, every: float) -> None:
+        """Enqueue a function at intervals from now, and let the time pass until ``end``."""
+        start = self.now
+        for step in range(math.ceil((end - start) / every - 0.001)):
+            await self.until(start + step * every)
+            self.later(function)
+        await self.until(end)
+
     async def until(self, minute: float) -> None:
         """Let time pass. The harness delivers no pages, so stop whenever another worker may have one to deliver."""
         while True:
-            due_us = self._conn.scalar(select(func.min(tasks.c.ready_at))) or sys.maxsize
+            is_page = tasks.c.queue == "alert"
+            delay_us = case((is_page, 0), else_=60_000_000)  # a new incident pages a minute later
+            due_us = self._conn.scalar(select(func.min(tasks.c.ready_at + delay_us))) or sys.maxsize
             left_s = (minute - self.now) * 60
-            due_s = max(1, due_us / 1_000_000 - self._harness.now.timestamp())
+            due_s = due_us / 1_000_000 - self._harness.now.timestamp()
+            due_s = due_s if due_s > 0 else 15  # a circuit breaker holds the task back
             with suppress(JobError):  # the harness passes on a job's exception
                 await self._harness.settle(after=max(0, min(left_s, due_s)))
-                await self._pager.run_until_idle()
+                await self._deliver_due_pages()
                 if left_s <= due_s:
                     return
+
+    async def _deliver_due_pages(self) -> None:
+        is_due = tasks.c.ready_at <= (self._harness.now.timestamp() + 1) * 1_000_000
+        if self._conn.scalar(select(func.count()).where(tasks.c.queue == "alert", is_due)):
+            await self._pager.run_until_idle()
+
+    def count_claims(self) -> int:
+        """Return how often a worker has taken the tasks that are unfinished."""
+        return self._conn.scalar(select(func.sum(tasks.c.claims)))
+
+    async def set_paused(self, action: str, kind: str, name: str) -> None:
+        body = {"action": action, "kind": kind, "name": name, "reason": "maintenance"}
+        (await self.http("POST", "/api/pauses", json=body)).raise_for_status()
 
     async def cards(self) -> list[dict]:
         return [card for card in await self.incidents() if card["id"] != "no-worker"]
@@ -136,11 +188,28 @@ class Shop(SampleApp):
 
 
 def night(scenario):
-    async def test(app_db) -> None:
-        async with AsyncExitStack() as stack:
-            await scenario(Shop(app_db, stack))
+    """Return a test that passes a ``Shop`` and its own parameters to ``scenario``."""
 
+    async def test(app_db, **parameters) -> None:
+        async with AsyncExitStack() as stack:
+            await scenario(Shop(app_db, stack), **parameters)
+
+    shop, *parameters = inspect.signature(scenario).parameters.values()
+    test.__signature__ = inspect.Signature([shop.replace(name="app_db"), *parameters])
     return test
+
+
+def known_limit(reason: str):
+    """Mark a night whose pages are not those that an engineer wants, for a documented reason."""
+    return pytest.mark.xfail(strict=True, raises=AssertionError, reason=reason)
+
+
+def with_done(effect):
+    @effect.done
+    def done(result: Result, db: Session) -> None:
+        pass
+
+    return effect
 
 
 def bank(**options):

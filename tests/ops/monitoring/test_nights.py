@@ -5,7 +5,8 @@ import random
 import pytest
 from sqlalchemy.orm import Session
 
-from tests.ops.monitoring.nights import DAY, JobError, bank, night
+from landed import Result, Retry
+from tests.ops.monitoring.nights import DAY, JobError, bank, known_limit, night, with_done
 
 pytestmark = [pytest.mark.slow, pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)]
 
@@ -137,11 +138,7 @@ async def test_second_problem_beside_a_card(shop):
     shop.expect_pages((0, 3), (20, 65), at_most=2)
 
 
-@pytest.mark.xfail(
-    strict=True,
-    raises=AssertionError,
-    reason="a documented limit: the quiet hour outlasts its incidents",
-)
+@known_limit("the quiet hour outlasts its incidents")
 @night
 async def test_second_problem(shop):
     """The operator resolves everything in minute 5, and another function fails in minute 20."""
@@ -333,3 +330,143 @@ async def test_failed_retry_is_repaired(shop):
     await shop.click("retry")  # the bug is back
     await shop.until(300)
     shop.expect_pages((0, 3), (90, 93), at_most=2)
+
+
+class CacheError(JobError):
+    pass
+
+
+@known_limit("each function's failing jobs have their own pages")
+@night
+async def test_cache_outage(shop):
+    """The cache is down for 20 minutes, and 8 jobs use it."""
+    jobs = [shop.job(f"job{n}", lambda: shop.now < 20 and CacheError) for n in range(8)]
+    await shop.start()
+    for minute, job in enumerate(jobs):
+        await shop.until(minute)
+        shop.later(job)
+    await shop.until(30)
+    shop.expect_pages((0, 10), at_most=2)
+
+
+@pytest.mark.parametrize("second_error", [JobError, CacheError])
+@night
+async def test_two_bugs(shop, second_error):
+    """One job has a bug, and another job gets another one in minute 20."""
+    first, second = shop.job("first", lambda: JobError), shop.job("second", lambda: second_error)
+    await shop.start()
+    shop.later(first)
+    await shop.until(20)
+    shop.later(second)
+    await shop.until(80)
+    shop.expect_pages((0, 10), (20, 30), at_most=2)
+
+
+@night
+async def test_rollback(shop):
+    """A release breaks a job. The operator retries too early, and rolls back in minute 20."""
+    invoice = shop.job("invoice", lambda: shop.now < 20 and JobError)
+    await shop.start()
+    await shop.enqueue_until(invoice, 12, every=3)
+    await shop.click("retry")
+    await shop.enqueue_until(invoice, 24, every=3)
+    await shop.until(300)
+    assert not await shop.cards()
+    shop.expect_pages((0, 10), at_most=1)
+
+
+@known_limit("work that has joined after a page gets a reminder")
+@night
+async def test_left_for_the_morning(shop):
+    """Payouts time out for 10 minutes. The operator leaves them until the bank's support opens."""
+    pay = shop.effect(bank(), "pay", lambda: 504 if shop.now < 10 else 200)
+    await shop.start()
+    await shop.enqueue_until(pay, 12, every=2)
+    await shop.until(480)
+    shop.expect_pages((0, 3), at_most=1)
+
+
+@known_limit("work that joins an open incident waits for the reminder")
+@night
+async def test_card_then_outage(shop):
+    """One card is left for the morning, and from minute 90 every payout fails in the same way."""
+    pay = shop.effect(bank(), "pay", 504)
+    await shop.start()
+    shop.later(pay)
+    await shop.until(90)
+    await shop.enqueue_until(pay, 120, every=3)
+    shop.expect_pages((0, 3), (90, 105), at_most=3)
+
+
+@night
+async def test_failing_schedule(shop):
+    """A job runs every 15 minutes, and fails from minute 30 to 150."""
+
+    @shop.landed.job(cron="*/15 * * * *")
+    def sync(db: Session):
+        if 30 <= shop.now < 150:
+            raise JobError
+
+    await shop.start()
+    for minute in range(5, 300, 5):  # a future tick has no task at which time would stop
+        await shop.until(minute)
+    assert not await shop.cards()
+    shop.expect_pages((30, 55), at_most=1)
+
+
+@night
+async def test_new_event_type(shop):
+    """A sender starts to send a type without a handler, every 30 minutes for 8 hours."""
+    shop.source()
+    await shop.start()
+    for n in range(16):
+        await shop.deliver(id=str(n), type="new")
+        await shop.until(n * 30 + 30)
+    shop.expect_pages((0, 5), at_most=2)
+
+
+@night
+async def test_resend_after_an_outage(shop):
+    """Payouts time out for 5 minutes. In minute 30, the operator has them sent again."""
+    pay = shop.effect(bank(), "pay", lambda: 504 if shop.now < 5 else 200)
+    await shop.start()
+    await shop.enqueue_until(pay, 5, every=1)
+    await shop.until(30)
+    await shop.click("mark-failed")
+    await shop.until(300)
+    assert not await shop.cards()
+    shop.expect_pages((0, 3), at_most=1)
+
+
+@night
+async def test_failing_done_function(shop):
+    """Charges succeed, but their done function raises for 30 minutes."""
+    pay = shop.effect(bank(idempotency_ttl=DAY), "pay", 200)
+
+    @pay.done
+    def paid(result: Result, db: Session):
+        if shop.now < 30:
+            raise JobError
+
+    await shop.start()
+    await shop.enqueue_until(pay, 120, every=10)
+    shop.expect_pages((0, 10), at_most=1)
+
+
+@night
+async def test_declines(shop):
+    """A card is declined every 20 minutes."""
+    pay = with_done(shop.effect(bank(idempotency_ttl=DAY), "pay", 402))
+    await shop.start()
+    await shop.enqueue_until(pay, 180, every=20)
+    shop.expect_pages(at_most=0)
+
+
+@night
+async def test_polling(shop):
+    """A job waits five hours for a report."""
+    poll = shop.job("poll", lambda: shop.now < 300 and Retry(after=600))
+    await shop.start()
+    shop.later(poll)
+    await shop.until(360)
+    shop.expect_pages(at_most=0)
