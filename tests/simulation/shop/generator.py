@@ -19,6 +19,7 @@ from tests.simulation.shop.outages import (
     add_superseded_writes,
 )
 from tests.simulation.shop.queues import add_queue_and_waits
+from tests.simulation.shop.refusals import add_refusals
 from tests.simulation.shop.routine import add_routine_events, create_ordinary_day
 from tests.simulation.shop.scenario import (
     App,
@@ -83,7 +84,8 @@ def generate(seed: int) -> Scenario:
         scenario = add_routine_events(scenario, rng)
     scenario = add_database_outage(add_refused_repeats(scenario))
     scenario = add_conflicts(add_superseded_writes(add_replayed_refusals(scenario)))
-    return add_queue_and_waits(add_failing_schedule(add_top_ups(add_impatient_operator(scenario))))
+    scenario = add_failing_schedule(add_top_ups(add_impatient_operator(scenario)))
+    return add_refusals(add_queue_and_waits(scenario))
 
 
 def _add_batches(scenario: Scenario) -> Scenario:

@@ -6,7 +6,7 @@ import json
 import re
 from typing import Any, Final
 
-from tests.simulation.shop import conflicts, queues
+from tests.simulation.shop import conflicts, queues, refusals
 from tests.simulation.shop.deployment import Deployment
 from tests.simulation.shop.history import Work
 from tests.simulation.shop.scenario import Operate
@@ -115,6 +115,11 @@ class Operator:
         if (app := self._deployment.app).get(queues.JOB):
             count = sum(one["kind"] == "unserved" for one in incidents)
             self._history.record("listed_unserved", count=count, selection=app.selection)
+        if app.get(refusals.EFFECT):
+            is_outage = (
+                (one["kind"], one["function"]) == ("outage", refusals.EFFECT) for one in incidents
+            )
+            self._history.record("listed_outage", count=sum(is_outage))
         for incident in incidents:
             if incident["kind"] == "unknown_request":
                 self._history.record("shown_request", summary=incident["summary"])
