@@ -20,7 +20,7 @@ from landed.db.statements import Prepared
 from landed.ops.monitoring import probes
 from landed.providers import Stripe
 from landed.worker.dispatch.dispatcher import ConditionalLoop, QueueRunner
-from tests.system.cost.loads import connect
+from tests.system.cost.loads import connect, enqueue_in_outage
 from tests.system.cost.shop import HOUR, SECRET, Release, Shop
 
 Operation = Callable[[Shop], object]
@@ -170,6 +170,8 @@ def list_operations(shop: Shop) -> Iterator[tuple[str, Operation]]:
     yield "webhook", _run_webhook
     yield "conflicting webhook", _deliver_conflict
     yield "effect", _run_effect
+    enqueue_in_outage(shop, "new")
+    yield "effect in an outage", partial(_run_until, queue="effect:bank", function="pay_out")
     yield "message", _send_message
     yield "enqueue behind a key", _enqueue_behind_key
     yield "round housekeeping", partial(_keep_house, postponed="_swept_ms")

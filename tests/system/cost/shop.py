@@ -55,7 +55,7 @@ class Warehouse:
 def respond(request: httpx.Request) -> httpx.Response:
     if request.url.path == "/lost":
         raise httpx.ReadTimeout("no response", request=request)
-    return httpx.Response(429 if request.url.path == "/failing" else 200)
+    return httpx.Response({"/failing": 429, "/forbidden": 403}.get(request.url.path, 200))
 
 
 class Release:
@@ -123,10 +123,16 @@ class Release:
             await api.post("/")
             self.ran.append("refund")
 
+        @self.landed.effect(bank, key="{order}", backoff=HOUR)
+        async def pay_out(api: Any, order: str) -> None:
+            self.ran.append("pay_out")
+            await api.post("/forbidden")
+
         @refund.lookup
         async def find_refund(api: Any, order: str) -> NotFound:
             return NotFound()
 
+        self.pay_out = pay_out
         self.charge, self.notify, self.book, self.refund = charge, notify, book, refund
 
     def _add_handlers(self) -> None:
