@@ -113,10 +113,7 @@ def _upcast(
         try:
             converted = _encode_bounded(aggregate._upcast(upcast, msgspec.json.decode(data)))
         except Exception as error:  # the mistake may be the application's
-            detail = (
-                f"The server cannot convert the event {sent_event.type!r} from its stated version."
-            )
-            raise defer_for_fault(error, detail) from error
+            raise _defer_unconverted(error, sent_event.type) from error
         if converted is None:
             raise _reject_as_too_large()
         data = converted
@@ -174,8 +171,7 @@ def _explain_decode_error(error: UndecodableEventError, name: str, *, is_upcast:
     if isinstance(cause, TooManyMembersError):
         return Rejected("too_large", str(cause))
     if is_upcast:  # the mistake may be the application's
-        log_exception(_LOG, error, "Rejected a queued event %s", name, level=logging.WARNING)
-        return Rejected("invalid_event", f"The event {name!r} does not fit its stated version.")
+        return _defer_unconverted(error, name)
     if isinstance(cause, UnknownMemberError):
         return _defer_as_newer(str(cause))
     return Rejected("invalid_event", str(cause))
@@ -183,6 +179,11 @@ def _explain_decode_error(error: UndecodableEventError, name: str, *, is_upcast:
 
 def _defer_as_newer(reason: str) -> Rejected:
     return Rejected(NEWER, f"{reason} The event waits for the server's next release.")
+
+
+def _defer_unconverted(error: Exception, name: str) -> Rejected:
+    detail = f"The server cannot convert the event {name!r} from its stated version."
+    return defer_for_fault(error, detail)
 
 
 def _reject_as_too_large() -> Rejected:
