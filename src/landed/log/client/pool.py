@@ -1,6 +1,6 @@
 """The client for Celeriant servers.
 
-A change goes to another node only if it was not sent, or if its node is not the leader. Every other
+A request goes to another node only if it was not sent, or if its node is not the leader. Every other
 retry is the caller's decision, as in ``SafeLoop``.
 """
 
@@ -130,8 +130,13 @@ class Pool(Log):
                 # A late failure must not replace a leader that another call has found since.
                 if redirect or self._leader == address:
                     self._leader = following or self._list_after(address)[0]
-                if not (redirect or isinstance(request, Mutation)):
-                    raise  # a follower would serve the read, perhaps without the latest events
+                elif following and str(self._leader) not in dict(tried):
+                    following = (
+                        self._leader
+                    )  # a follower would serve a read without the latest events
+                is_rejected = isinstance(error, NotLeaderError) and not redirect
+                if is_rejected and not isinstance(request, Mutation):
+                    raise  # only a change needs the leader, so this is no reason to search
                 address = following if now() < ends_at else None
         raise _no_leader_error(tried)
 
