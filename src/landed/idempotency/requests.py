@@ -19,6 +19,7 @@ HEADER: Final = "idempotency-key"
 FORM_TYPES: Final = ("application/x-www-form-urlencoded", "multipart/form-data")
 FORM_FIELD: Final = "idempotency_key"
 SAFE_METHODS: Final = frozenset({"GET", "HEAD", "OPTIONS", "TRACE"})
+_NAMED_METHODS: Final = SAFE_METHODS | {"POST", "PUT", "PATCH", "DELETE"}
 PREFIX_BYTES: Final = 1024 * 1024
 """How much of a body is compared, so that Landed reads no more than that before the application does."""
 _PARTS_MAX: Final = 10_000
@@ -69,6 +70,14 @@ def read_fence(lines: list[tuple[str, str]]) -> FenceText | None:
 def read_expiry(lines: list[tuple[str, str]]) -> int | None:
     """Return the ``Landed-Expires`` header's deadline in microseconds since 1970, or ``None``."""
     return _parse_header(lines, "landed-expires", parse_expires)
+
+
+def name_route(method: str, template: object) -> str:
+    """Return a route's name for operators. No key or fingerprint depends on it.
+
+    Each name has its own incidents and pages, so the methods that a client can invent share one.
+    """
+    return f"{method if method in _NAMED_METHODS else 'OTHER'} {template}"
 
 
 def hash_request(

@@ -22,6 +22,7 @@ from landed.idempotency.requests import (
     HtmlForm,
     RecordedStream,
     hash_request,
+    name_route,
 )
 
 _BODY: Final = "landed.body"
@@ -64,7 +65,7 @@ def current_key(caller: Caller, *, is_required: bool) -> Key:
     if is_required or has_key():
         return attempt.key_of(read_request(caller))
     user = resolve_caller(caller)
-    route = f"{request.method} {request.url_rule}"
+    route = name_route(request.method, request.url_rule)
     return attempt.key_of(mint_request(user, request.headers.items(), route, request.path))
 
 
@@ -85,7 +86,8 @@ def read_request(caller: Caller) -> KeyedRequest:
     fingerprint = hash_request(
         request.method, request.host, path, query, content_type, body, length
     )
-    return KeyedRequest(identity, fingerprint, f"{request.method} {request.url_rule}", request.path)
+    route = name_route(request.method, request.url_rule)
+    return KeyedRequest(identity, fingerprint, route, request.path)
 
 
 def _read_prefix() -> bytes:
