@@ -11,12 +11,13 @@ from pathlib import Path
 import pytest
 
 from landed import __version__
-from landed._internal.errors import EXTRA_OF
+from landed._internal.errors import EXTRA_OF, install_hint
 from tests.project.test_public_api import PUBLIC_MODULES
 
 ROOT = Path(__file__).parents[2]
 WORKFLOWS = sorted((ROOT / ".github/workflows").iterdir())
-EXTRAS = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["optional-dependencies"]
+PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text())
+EXTRAS = PROJECT["project"]["optional-dependencies"]
 
 
 def test_the_github_workflows_pass_actionlint():
@@ -31,6 +32,32 @@ def test_the_github_workflows_pass_actionlint():
 def test_each_install_hint_names_a_package_that_its_optional_extra_installs():
     for extra, requirement in EXTRA_OF.values():
         assert any(text.startswith(requirement + ">=") for text in EXTRAS[extra]), requirement
+
+
+def test_no_text_advises_installing_landed_from_an_index():
+    """The project does not own that name. A path, as in ``path/to/landed[flask]``, is safe."""
+    command = re.compile(
+        r"""\b(pip[3x]? install|uv (tool install|add)|uvx|(poetry|pdm) add|npm (i|install))"""
+        r"""( [^\s`]+)*? \\?["']?landed(?![\w/]|-\d)"""
+    )
+    suffixes = {".py", ".md", ".html", ".js", ".txt", ".yml"}
+    folders = ("src", "docs", "examples", "demo", "tools", ".github")
+    files = [*ROOT.glob("*.md"), *(path for name in folders for path in (ROOT / name).rglob("*"))]
+    found = [
+        (path.name, match[0])
+        for path in files
+        if path.suffix in suffixes and path.name != "CHANGELOG.md"
+        for match in command.finditer(path.read_text("utf-8"))
+    ]
+    assert found == []
+    for module in EXTRA_OF:  # "install Landed with the extra" would make a reader guess the command
+        assert "landed" not in install_hint(module).lower()
+
+
+def test_the_build_backend_is_pinned():
+    """It runs in the job that builds a release."""
+    (backend,) = PROJECT["build-system"]["requires"]
+    assert re.fullmatch(r"hatchling==[\d.]+", backend)
 
 
 def test_the_installation_page_lists_each_extra_with_its_requirements():
