@@ -12,7 +12,7 @@ from typing import Annotated, Any, Final
 
 import httpx
 from fastapi import Depends, FastAPI, Header
-from pydantic import BaseModel
+from pydantic import BaseModel, Field
 from sqlalchemy import create_engine, update
 from sqlalchemy.event import listen
 from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column, sessionmaker
@@ -73,7 +73,7 @@ IdempotencyKey = Annotated[Key, landed.idempotency_key()]
 class Deposit(BaseModel):
     """The body of a deposit request."""
 
-    cents: int
+    cents: int = Field(ge=1, le=1_000_000)
 
 
 class Balance(BaseModel):

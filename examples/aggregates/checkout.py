@@ -2,8 +2,9 @@
 
 import os
 from collections.abc import Iterable, Mapping
+from typing import Annotated
 
-from fastapi import FastAPI
+from fastapi import FastAPI, Query
 
 from landed import Key, Landed, Rejected
 from landed.aggregates import Event, Store, Value
@@ -69,10 +70,11 @@ install(landed, app)
 store = Store(landed, os.environ.get("LANDED", "sqlite:///checkout.sqlite"))
 carts = store.aggregate("cart", Cart(), evolve_cart)
 stocks = store.aggregate("stock", Stock(), evolve_stock)
+Change = Annotated[int, Query(ge=-1_000_000, le=1_000_000)]
 
 
 @app.post("/stock/{product}")
-async def post_stock(product: str, by: int, key: Key = landed.idempotency_key()) -> Stock:
+async def post_stock(product: str, by: Change, key: Key = landed.idempotency_key()) -> Stock:
     return (await store.execute(stocks[product], adjust, by, key=key)).state
 
 

@@ -4,7 +4,8 @@ import os
 from contextlib import asynccontextmanager
 
 from fastapi import FastAPI
-from pydantic import BaseModel
+from pydantic import BaseModel, Field
+from sqlalchemy import BigInteger
 from sqlalchemy.event import listen
 from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker, create_async_engine
 from sqlalchemy.orm import DeclarativeBase, Mapped, mapped_column
@@ -23,12 +24,12 @@ class Base(DeclarativeBase): ...
 class Item(Base):
     __tablename__ = "items"
     sku: Mapped[str] = mapped_column(primary_key=True)
-    reserved: Mapped[int]
+    reserved: Mapped[int] = mapped_column(BigInteger)
 
 
 class Line(BaseModel):
     sku: str
-    count: int
+    count: int = Field(ge=1, le=10_000)
 
 
 landed = Landed("warehouse", async_sessionmaker(engine))

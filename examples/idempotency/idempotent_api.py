@@ -40,6 +40,9 @@ app.include_router(
 )
 
 
+Cents = Annotated[int, Body(embed=True, ge=1, le=10**9)]
+
+
 class Charge(BaseModel):
     charged: int
 
@@ -52,7 +55,7 @@ def create_charge(db: Session, cents: int) -> Charge:
 
 
 @app.post("/charges", status_code=201)
-def charge(cents: Annotated[int, Body(embed=True)], key: Key = landed.idempotency_key()) -> Charge:
+def charge(cents: Cents, key: Key = landed.idempotency_key()) -> Charge:
     with Session(engine) as db:
         return landed.run_sync(create_charge, key, db, cents)
 

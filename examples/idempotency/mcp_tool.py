@@ -1,9 +1,11 @@
 """An MCP tool that refunds an order once, however often a model calls it.    python mcp_tool.py"""
 
 import asyncio
+from typing import Annotated
 
 from mcp import Client
 from mcp.server.mcpserver import MCPServer
+from pydantic import Field
 from sqlalchemy import text
 from sqlalchemy.event import listen
 from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
@@ -14,6 +16,7 @@ engine = create_async_engine("sqlite+aiosqlite:///refunds.sqlite")
 listen(engine.pool, "connect", lambda conn, _: conn.cursor().execute("PRAGMA journal_mode=WAL"))
 landed = Landed("tools", engine)
 server = MCPServer("shop", log_level="CRITICAL")
+Number = Annotated[int, Field(ge=1, le=10**9)]
 
 
 async def create_refund(db: AsyncSession, order: int, cents: int) -> int:
@@ -22,7 +25,7 @@ async def create_refund(db: AsyncSession, order: int, cents: int) -> int:
 
 
 @server.tool()
-async def refund(order: int, cents: int) -> int:
+async def refund(order: Number, cents: Number) -> int:
     """Refund an order, and return the refund's id."""
     async with AsyncSession(engine) as db:
         return await landed.run(create_refund, Key.shared(f"refund/{order}"), db, order, cents)

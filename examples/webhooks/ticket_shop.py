@@ -185,7 +185,7 @@ install(landed, app, auth=staff)
 class NewConcert(BaseModel):
     name: str
     seats: int = Field(ge=1, le=100_000)
-    cents: int = Field(ge=1)
+    cents: int = Field(ge=1, le=10**7)  # so that the total of ten seats fits its column
 
 
 class Announced(BaseModel):
@@ -208,7 +208,7 @@ async def announce(new: NewConcert, key: IdempotencyKey, db: Db) -> Announced:
 
 
 class Reservation(BaseModel):
-    seats: set[int] = Field(min_length=1, max_length=10)
+    seats: set[Annotated[int, Field(ge=1, le=100_000)]] = Field(min_length=1, max_length=10)
 
 
 class Reserved(BaseModel):
