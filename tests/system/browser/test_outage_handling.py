@@ -2,13 +2,19 @@
 
 from __future__ import annotations
 
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
 import httpx
-from playwright.sync_api import Locator, Page, expect
+from playwright.sync_api import Browser, Locator, Page, expect
+from sqlalchemy import update
 
 from landed import Api
-from tests.system.browser.conftest import Visit, check_accessibility
+from landed.db.tables import effects, tasks
+from tests.support.transactions import transact
+from tests.system.browser.conftest import PATIENCE_MS, Visit, check_accessibility
 from tests.system.browser.shop import Shop, served
 from tests.system.browser.test_dashboard import press
 
@@ -64,6 +70,83 @@ def test_operators_pause_an_effect_read_a_traceback_and_resolve_grouped_incident
         press(card(bob, "function/charge is paused"), "Resume")
         expect(bob.get_by_role("heading", level=1)).to_have_text("All incidents resolved")
     assert sorted(shop.charged) == [f"/charges/{order}" for order in (71, 72, 72, 73, 73)]
+
+
+@contextmanager
+def outage_beside_a_pause(folder: Path, browser: Browser) -> Iterator[str]:
+    """Serve a shop with a pause and a later outage, behind which 27 payouts wait. Yield its URL."""
+    shop = Shop(folder)
+    bank = Api("bank", "http://127.0.0.1:1", trust_env=False)  # it refuses connections
+
+    @shop.landed.effect(bank, key="{order}", backoff=600)
+    def pay_out(api, order: int):
+        api.post("/payouts")
+
+    def enqueue(orders: range) -> None:
+        with shop.sessions.begin() as db:
+            for order in orders:
+                pay_out.later(db, order)
+
+    def read() -> dict:
+        return shop.client.get(f"{shop.url}api/incidents", headers=bob).json()
+
+    def wait_for(part: str, count: int) -> None:
+        deadline_s = time.monotonic() + PATIENCE_MS / 1000
+        with browser.new_page() as page:
+            while sum(one["count"] for one in read()[part]) < count:
+                assert time.monotonic() < deadline_s, read()
+                page.wait_for_timeout(20)
+
+    with served(shop) as url:
+        bob = {"x-staff": "bob"}
+        pause = {"action": "pause", "kind": "function", "name": "charge", "reason": "wrong amounts"}
+        shop.client.post(f"{url}api/pauses", json=pause, headers=bob).raise_for_status()
+        enqueue(range(3))
+        wait_for("retrying", 3)
+        earlier = update(effects).values(first_started_at=effects.c.first_started_at - 240_000_000)
+        due = update(tasks).values(ready_at=1)
+        transact(shop.landed.runtime.engine, lambda conn: [*map(conn.execute, (earlier, due))])
+        shop.landed.runtime.notify()
+        wait_for("incidents", 1 + 2)
+        enqueue(range(3, 27))
+        shop.ask(77)
+        yield url
+
+
+def test_an_outage_precedes_an_older_pause_and_shows_how_much_waits(
+    tmp_path: Path, browser: Browser, visit: Visit
+) -> None:
+    with outage_beside_a_pause(tmp_path, browser) as url:
+        page = visit(url, width=1280)
+        outage, pause = page.get_by_role("article").first, page.get_by_role("article").last
+        expect(outage.get_by_role("heading")).to_contain_text("not getting through")
+        expect(outage.locator("dt:text('Waiting') + dd")).to_have_text("27 effects in total")
+        expect(pause.get_by_role("heading")).to_have_text("function/charge is paused")
+        expect(pause.get_by_role("button", name="Resume")).to_be_visible()
+        expect(pause.locator("button.main")).to_have_count(0)
+
+        workers = visit(f"{url}workers")
+        row = workers.locator("#pausable tr", has_text="pay_out")
+        expect(row).to_contain_text("Not paused")
+        expect(row.locator(".state")).to_have_count(0)
+
+
+def test_the_footer_labels_its_time_as_the_next_attempt(tmp_path: Path, visit: Visit) -> None:
+    shop = Shop(tmp_path)
+
+    @shop.landed.job(key="{order}", backoff=3600, retries=5, atomic=False)
+    def pack(order: int):
+        raise KeyError
+
+    with served(shop) as url:
+        with shop.sessions.begin() as db:
+            pack.later(db, 1)
+        page = visit(url)
+        while not page.request.get(f"{url}api/incidents").json()["retrying"]:
+            page.wait_for_timeout(20)
+        page.reload()
+        expect(page.locator("#retrying li")).to_contain_text("next attempt due in ")
+        check_accessibility(page)
 
 
 def test_an_operator_repairs_the_effects_of_a_bad_release(tmp_path: Path, visit: Visit) -> None:

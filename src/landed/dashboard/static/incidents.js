@@ -32,7 +32,7 @@ export const countOpen = () => openIds().length;
 
 /** Close the cards that are missing from a reload. They were resolved while the page was disconnected. */
 export function closeMissing(before, { incidents, next, ended }) {
-  const place = (incident) => `${Number(incident.retries_itself)} ${incident.since}`;
+  const place = (incident) => `${incident.paused_by ? 2 : Number(incident.retries_itself)} ${incident.since}`;
   const open = new Set(incidents.map((incident) => incident.id));
   for (const card of before.map((id) => cards.get(id))) {
     const { incident } = card;

@@ -77,7 +77,7 @@ function pausableRow(target) {
   const attributes = { "aria-label": `${label} ${kind} ${name}`, "data-focus": `${kind}/${name}` };
   return [
     name, KINDS[kind],
-    own ? [state("retrying", "Paused"), " ", when(own.at), h("small", {}, `${own.by}: ${own.reason}`)] : parent ? state("retrying", `Paused with ${parent}`) : state("succeeded", "Active"),
+    own ? [state("retrying", "Paused"), " ", when(own.at), h("small", {}, `${own.by}: ${own.reason}`)] : parent ? state("retrying", `Paused with ${parent}`) : h("span", { class: "soft" }, "Not paused"),
     isViewOnly ? "–" : [
       kind === "function" && [button("Cancel waiting work…", () => confirmCancel(name), { kind: "quiet", "aria-label": `Cancel waiting work of ${name}`, "data-focus": `cancel/${name}` }), " "],
       button(label, () => confirmChange(target, action, label), attributes),
