@@ -131,9 +131,8 @@ class Pool(Log):
                 if redirect or self._leader == address:
                     self._leader = following or self._list_after(address)[0]
                 elif following and str(self._leader) not in dict(tried):
-                    following = (
-                        self._leader
-                    )  # a follower would serve a read without the latest events
+                    # A follower would serve a read without the latest events.
+                    following = self._leader
                 is_rejected = isinstance(error, NotLeaderError) and not redirect
                 if is_rejected and not isinstance(request, Mutation):
                     raise  # only a change needs the leader, so this is no reason to search
