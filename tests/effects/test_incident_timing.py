@@ -136,6 +136,54 @@ async def test_a_fenced_resend_waits_for_the_outcome_of_the_newer_write(app_db, 
         assert await wait(300) == (newer_status != 200)
 
 
+@on_sqlite
+@pytest.mark.parametrize("on_unknown", [None, "retry"])
+@pytest.mark.parametrize("has_lookup", [False, True])
+async def test_resends_that_are_outdated_open_an_incident_after_the_usual_time(
+    app_db, on_unknown, has_lookup
+):
+    shop = Shop(app_db, contract=Contract(fence=Fence()), idempotency_ttl=DAY)
+    charge = shop.effect(order_by="{order}", on_unknown=on_unknown, backoff=30)
+    if has_lookup:
+        charge.lookup(find_nothing)
+    shop.statuses = {"/charge/7/0": 504}
+    async with simulate(shop, charge) as wait:
+        shop.enqueue(charge, 7)
+        await wait(0)
+        shop.statuses["/charge/7/0"] = 412
+        counts = []
+        for order in range(100, 108):  # other calls succeed, so this is no outage
+            shop.enqueue(charge, order)
+            counts.append(await wait(115))
+        assert (counts[1], counts[-1]) == (0, 1)
+
+
+@on_sqlite
+@pytest.mark.parametrize("ending", ["deadline", "newer write"])
+async def test_outdated_resends_open_no_incident_if_the_effect_can_end_by_itself(app_db, ending):
+    shop = Shop(app_db, contract=Contract(fence=Fence()), idempotency_ttl=DAY)
+    charge = shop.effect(
+        key="{order}/{revision}",
+        order_by="{order}",
+        latest_wins=True,
+        on_unknown="retry",
+        backoff=30,
+        has_done=True,
+    )
+    shop.statuses = {"/charge/7/1": 504, "/charge/7/2": 504}
+    async with simulate(shop, charge) as wait:
+        shop.enqueue(charge.options(deadline=1200) if ending == "deadline" else charge, 7, 1)
+        await wait(0)
+        if ending == "newer write":
+            shop.enqueue(charge, 7, 2)
+        shop.statuses["/charge/7/1"] = 412
+        for order in range(100, 108):
+            shop.enqueue(charge, order)
+            await wait(115)
+        shop.statuses["/charge/7/2"] = 200
+        assert (await wait(3600), (await charge.get("7/1")).state) == (0, "given_up")
+
+
 async def test_the_time_before_the_first_check_does_not_count(app_db):
     """Workers may have been down until then. Checks before an operator's retry do not count either."""
     shop = Shop(app_db)
