@@ -12,19 +12,22 @@ from typing import Any
 
 import pytest
 from pydantic import BaseModel
+from sqlalchemy import create_engine
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
+from sqlalchemy.pool import NullPool
 
 from landed import Landed, ReceivedEvent, Tenants
 from landed.inbox import handled_ids
 from landed.providers import Webhook
 from tests.db.test_encryption import stored
 from tests.inbox.test_conflicts import Bank, read
+from tests.ops.monitoring.test_on_incident import HOLD_COMMITS, WAITING
 from tests.ops.test_replays import APPROVED, SINCE, sync_and_async
 from tests.ops.test_retention import event_ids, expire
 from tests.support.databases import AppDb, on_postgres
 from tests.support.internals import run
-from tests.support.sample_app import SampleApp, note
+from tests.support.sample_app import SampleApp, note, until
 
 pytestmark = pytest.mark.slow
 
@@ -119,6 +122,34 @@ async def test_released_events_wait_for_the_earlier_ones_about_their_object(
         assert await till.command("resume", "function", "bank.handle", "--reason", "a test") == 0
         await till.work()
     assert handled == [2, 1, 3]
+
+
+@on_postgres
+@pytest.mark.parametrize(("order_by", "early"), [(None, [2]), ("{id}", [])])
+async def test_only_order_by_holds_up_an_event_that_arrives_during_a_release(
+    app_db, order_by, early
+):
+    """The default order takes no lock, so a task has its place only once it is committed."""
+
+    async def send(cents: int) -> None:
+        headers = {"id": f"p{cents}", "type": "paid"}
+        await till.http("POST", "/bank", json={"id": 7, "cents": cents}, headers=headers)
+
+    async with Till(app_db, types=("other",), order_by=order_by) as till:
+        await send(1)
+    engine = create_engine(app_db.url, isolation_level="AUTOCOMMIT", poolclass=NullPool)
+    async with Till(app_db, order_by=order_by) as till:
+        with engine.connect() as conn:
+            conn.exec_driver_sql(HOLD_COMMITS.replace("landed_incidents", "landed_audit_log"))
+            release = asyncio.create_task(till.decide("release", "quarantined"))
+            await until(lambda: conn.scalar(WAITING) == 1)
+            delivery = asyncio.create_task(send(2))
+            await until(lambda: conn.scalar(WAITING) == 2 or delivery.done())
+            await till.work()
+            assert till.booked() == early
+        await asyncio.gather(release, delivery)
+        await till.work()
+        assert till.notes() == (["p2", "p1"] if early else ["p1", "p2"])
 
 
 # --- The id

@@ -66,13 +66,14 @@ class Group:
 class Shop:
     """Two providers and two jobs, which fail as their argument says."""
 
-    def __init__(self, app_db) -> None:
+    def __init__(self, app_db, *, has_hook: bool = True) -> None:
         self.app = SampleApp(app_db)
         self.landed = landed = self.app.landed
         self.pages: list[dict] = []
         self.numbers = count()
         self.failed: list[tuple] = []
-        landed.on_incident(self.pages.append)
+        if has_hook:
+            landed.on_incident(self.pages.append)
 
         def call(api, n: int, status: int):
             return api.post(f"/{status}")
@@ -188,6 +189,33 @@ async def test_a_page_outlasts_any_failure_of_its_hook_and_its_hour_starts_at_th
         assert calls[46:] == []
         await shop.deliver(after=10)
         assert calls[46:] == ["refund"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("has_other_hook", [False, True])
+async def test_a_recovered_hook_is_called_for_an_old_incident_only_if_another_hook_got_the_page(
+    app_db, has_other_hook
+):
+    """A group stores what its pages have covered once, and not for each hook."""
+    shop, calls, is_down = Shop(app_db, has_hook=has_other_hook), [], False
+
+    @shop.landed.on_incident
+    def page(incident: dict) -> None:
+        if is_down:
+            raise ConnectionError("the pager is down")
+        calls.append(incident["function"])
+
+    async with shop.running():
+        await shop.fail(shop.effects[0])
+        await shop.deliver(after=61)
+        is_down = True
+        await shop.fail(shop.effects[1])
+        await shop.deliver(after=HOUR + 1)
+        await shop.close((await shop.app.incidents())[1])
+        is_down = False
+        for _ in range(3):
+            await shop.deliver(after=HOUR)
+    assert calls == ["pay"] * (1 + has_other_hook)
 
 
 async def test_a_new_incident_is_logged_at_once_and_its_waiting_alert_is_not_overdue(
