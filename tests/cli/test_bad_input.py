@@ -281,7 +281,7 @@ def test_the_cli_reports_a_missing_broker_extra(url, module, check, monkeypatch)
     after = f"landed.outbox('stock', {url.replace('//', f'//app:{PASSWORD}@')!r})"
     hidden = [module, *(name for name in sys.modules if name.startswith(module + "."))]
     assert (
-        check(["worker", "shop:landed"], "extra, or run: pip", after=after, hidden=hidden) is None
+        check(["worker", "shop:landed"], "extra. Run: pip", after=after, hidden=hidden) is None
     )
 
 
