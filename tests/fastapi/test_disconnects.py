@@ -6,6 +6,7 @@ from contextlib import ExitStack
 import httpx
 import pytest
 from fastapi import FastAPI, Request, Response
+from fastapi.middleware.gzip import GZipMiddleware
 from fastapi.responses import FileResponse, StreamingResponse
 from fastapi.testclient import TestClient
 from sqlalchemy.orm import Session
@@ -16,7 +17,7 @@ from tests.idempotency.sites import allow_leaving
 from tests.support.databases import on_sqlite
 from tests.support.sample_app import SampleApp
 
-pytestmark = on_sqlite
+pytestmark = [on_sqlite, pytest.mark.slow]  # an endless stream gets a second to end
 
 PARTS = [b"%d" % n * 100_000 for n in range(5)]
 WHOLE = b"".join(PARTS)
@@ -26,11 +27,13 @@ WHOLE = b"".join(PARTS)
 def serve(app_db):
     """Return a function that serves a route, and returns a function that sends it a request."""
 
-    def serve(route, *, has_middleware=False):
+    def serve(route, *, middleware=""):
         landed, app = SampleApp(app_db).landed, FastAPI()
         app.post("/")(landed.once(route))
-        if has_middleware:
+        if middleware == "http":
             app.middleware("http")(lambda request, call_next: call_next(request))
+        elif middleware == "gzip":  # it removes a file's length
+            app.add_middleware(GZipMiddleware)
         install(landed, app, worker=False)
         stack.callback(landed.close_sync)
         client = stack.enter_context(TestClient(allow_leaving(app), raise_server_exceptions=False))
@@ -40,10 +43,10 @@ def serve(app_db):
         yield serve
 
 
-@pytest.mark.parametrize("has_middleware", [False, True])
+@pytest.mark.parametrize("middleware", ["", "http", "gzip"])
 @pytest.mark.parametrize("leave", ["early", "late"])
-@pytest.mark.parametrize("kind", ["stream", "file", "plain", "empty"])
-def test_a_retry_gets_the_whole_response_or_an_error(serve, tmp_path, kind, leave, has_middleware):
+@pytest.mark.parametrize("kind", ["stream", "short stream", "file", "plain", "empty"])
+def test_a_retry_gets_the_whole_response_or_an_error(serve, tmp_path, kind, leave, middleware):
     (path := tmp_path / "rows.csv").write_bytes(WHOLE)
 
     async def stream():
@@ -54,12 +57,14 @@ def test_a_retry_gets_the_whole_response_or_an_error(serve, tmp_path, kind, leav
         await request.body()
         if kind == "stream":
             return StreamingResponse(stream())
+        if kind == "short stream":
+            return StreamingResponse(iter(PARTS))
         if kind == "file":
             return FileResponse(path)
         await request.is_disconnected()
         return Response(WHOLE) if kind == "plain" else Response(status_code=204)
 
-    send = serve(export, has_middleware=has_middleware)
+    send = serve(export, middleware=middleware)
     send(leave=leave)
     retry = send()
     if kind == "stream":
@@ -77,7 +82,11 @@ def test_work_that_polls_for_a_disconnect_sees_it(serve):
         async def __call__(self, scope, receive, send):
             await send({"type": "http.response.start", "status": 200})
             await send({"type": "http.response.body", "body": b"token", "more_body": True})
-            seen.append(await Request(scope, receive).is_disconnected())
+            request = Request(scope, receive)
+            async with asyncio.timeout(4):  # less than a file gets
+                while not await request.is_disconnected():  # as applications do
+                    await asyncio.sleep(0.05)
+            seen.append(True)
 
     async def export(request: Request):
         await request.body()
