@@ -280,9 +280,7 @@ def test_the_cli_reports_a_missing_broker_extra(url, module, check, monkeypatch)
         monkeypatch.delitem(sys.modules, f"landed.providers.{adapter}", raising=False)
     after = f"landed.outbox('stock', {url.replace('//', f'//app:{PASSWORD}@')!r})"
     hidden = [module, *(name for name in sys.modules if name.startswith(module + "."))]
-    assert (
-        check(["worker", "shop:landed"], "extra. Run: pip", after=after, hidden=hidden) is None
-    )
+    assert check(["worker", "shop:landed"], "extra. Run: pip", after=after, hidden=hidden) is None
 
 
 def test_the_cli_prints_the_traceback_of_an_exception_in_the_application_module(check):

@@ -69,7 +69,7 @@ class Shop(SampleApp):
     def respond(self, effect, status, lookup=None) -> None:
         """Set the responses to an effect's writes and lookups.
 
-        Each is a status, an error to raise, or a function that returns one. That function can read the
+        Each is a status, a response, an error to raise, or a function that returns one. That function can read the
         number of the call, from 1, in ``number``.
         """
 
@@ -79,7 +79,7 @@ class Shop(SampleApp):
             chosen = chosen() if callable(chosen) else chosen
             if isinstance(chosen, Exception):
                 raise chosen.with_traceback(None)
-            return httpx.Response(chosen, json={})
+            return httpx.Response(chosen, json={}) if isinstance(chosen, int) else chosen
 
         self._responders[effect] = respond
 

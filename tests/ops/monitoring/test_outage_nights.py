@@ -1,7 +1,9 @@
 """Nights in which a provider fails, each with the pages that an engineer on call wants. Times are minutes."""
 
 import itertools
+import smtplib
 
+import httpx
 import pytest
 
 from landed import Api, InProgress, NotFound, Rejected
@@ -139,6 +141,29 @@ async def test_an_old_card_hides_no_later_outage(shop):
 
 
 @night
+async def test_yesterdays_card_does_not_stand_for_todays_outage(shop):
+    await run_traffic(shop, declare(shop, "keyless", 401), 1020, every=1000)
+    shop.expect_pages((1000, 1015), at_most=3)
+
+
+@night
+async def test_a_page_names_ended_retries_before_a_newer_outage(shop):
+    def status():
+        return REFUSED if shop.now < 8 or 50 <= shop.now < 70 else 200
+
+    pay = declare(shop, "keyless", status)
+    refund = shop.effect(pay.api, "refund", 403, retries=2)
+    named = []
+    shop.landed.on_incident(lambda incident: named.append(incident["function"]))
+    await shop.start()
+    for minute, effect in ((0, pay), (15, refund), (50, pay)):
+        await shop.until(minute)
+        shop.later(effect)
+    await shop.until(120)
+    assert named == ["pay", "refund"]
+
+
+@night
 async def test_clicks_before_the_repair_do_not_page_again(shop):
     pay = declare(shop, "keyless", lambda: REFUSED if shop.now < 25 else 200)
     await run_traffic(shop, pay, 15, every=5)
@@ -208,9 +233,8 @@ async def test_a_decline_between_two_short_outages(shop):
 
 @night
 async def test_a_decline_shows_that_the_provider_works(shop):
-    """For ten minutes, every second response is a 403, and the others are declines."""
-    statuses = itertools.cycle([403, 402])
-    pay = with_done(declare(shop, "keyless", lambda: next(statuses)))
+    """One call always gets a 403, and the others are declined."""
+    pay = with_done(declare(shop, "keyless", lambda: 403 if shop.number == 1 else 402))
     await run_traffic(shop, pay, 10, every=0.5)
     shop.expect_pages(at_most=0)
 
@@ -392,19 +416,41 @@ async def test_one_refused_connection_during_a_quota(shop):
     shop.expect_pages(at_most=0)
 
 
-class RateLimitError(Exception):
-    status_code = 429
+class SdkError(Exception):
+    def __init__(self, status_code):
+        self.status_code = status_code
 
 
-@pytest.mark.parametrize("source", ["rejection", "sdk", "read"])
+@pytest.mark.parametrize(
+    ("error", "pages"),
+    [
+        (Rejected("not_ready", retryable=True), 0),
+        (SdkError(429), 0),
+        (SdkError(400), 0),  # as AWS throttles
+        (smtplib.SMTPRecipientsRefused({"ann@example.org": (450, b"4.2.0 Greylisted")}), 0),
+        (smtplib.SMTPDataError(451, b"4.7.1 Ratelimit exceeded"), 0),
+        (SdkError(401), 1),
+        (smtplib.SMTPAuthenticationError(535, b"5.7.8 Wrong password"), 1),
+        (ConnectionRefusedError(), 1),
+    ],
+    ids=repr,
+)
 @night
-async def test_a_quota_that_no_write_reports(shop, source):
-    @shop.landed.effect(bank(), key="{n}", retry_on=RateLimitError)
+async def test_an_unrecorded_client_is_refused_for_15_minutes(shop, error, pages):
+    @shop.landed.effect(bank(), key="{n}", on_unknown="incident", retry_on=lambda _: True)
     def capture(api, n: int):
-        if source == "read":
-            api.get(f"/{n}").raise_for_status()
-        elif shop.now < 15:
-            raise RateLimitError if source == "sdk" else Rejected("not_ready", retryable=True)
+        if shop.now < 15:
+            raise error
+
+    await run_traffic(shop, capture, 40, every=40)
+    assert ((await capture.get(1)).succeeded, len(shop.pages)) == (True, pages)
+
+
+@night
+async def test_a_read_before_the_write_exceeds_a_quota(shop):
+    @shop.landed.effect(bank(), key="{n}")
+    def capture(api, n: int):
+        api.get(f"/{n}").raise_for_status()
         return api.post(f"/{n}")
 
     shop.respond(capture, 200, lambda: 429 if shop.now < 15 else 200)
@@ -413,7 +459,15 @@ async def test_a_quota_that_no_write_reports(shop, source):
     shop.expect_pages(at_most=0)
 
 
-# --- Cost
+@night
+async def test_a_403_with_retry_after_is_a_quota(shop):
+    limited = httpx.Response(403, headers={"retry-after": "300"})
+    comment = declare(shop, "keyless", lambda: limited if shop.now < 30 else 200)
+    await run_traffic(shop, comment, 60, every=20)
+    shop.expect_pages(at_most=0)
+
+
+# --- Resends behind an open circuit breaker
 
 
 @night
@@ -422,3 +476,20 @@ async def test_resends_that_the_circuit_breaker_holds_back_are_not_polled(shop):
     before = shop.count_claims()
     await shop.until(11)
     assert 0 < shop.count_claims() - before < 60  # 20 resends that are polled have more than 1,000
+
+
+@pytest.mark.parametrize(("ttl", "deadline"), [(DAY, 900), (990, None)])
+@night
+async def test_a_resend_that_was_held_back_does_not_miss_its_deadline_or_its_key(
+    shop, ttl, deadline
+):
+    """The provider returns in minute 13, and a new order closes the circuit breaker."""
+    pay = shop.effect(bank(idempotency_ttl=ttl), "pay", lambda: 503 if shop.now < 13 else 200)
+    pay = pay.options(deadline=deadline)
+    await shop.start()
+    for _ in range(8):
+        shop.later(pay)
+    await shop.until(13)
+    shop.later(pay)
+    await shop.until(20)
+    assert not await shop.cards()
