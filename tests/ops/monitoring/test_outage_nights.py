@@ -421,6 +421,13 @@ class SdkError(Exception):
         self.status_code = status_code
 
 
+def refusal_after_a_404():
+    """Return the error of a get-or-create whose second request cannot connect."""
+    error = ConnectionRefusedError("after a 404")
+    error.__context__ = SdkError(404)
+    return error
+
+
 @pytest.mark.parametrize(
     ("error", "pages"),
     [
@@ -432,6 +439,7 @@ class SdkError(Exception):
         (SdkError(401), 1),
         (smtplib.SMTPAuthenticationError(535, b"5.7.8 Wrong password"), 1),
         (ConnectionRefusedError(), 1),
+        (refusal_after_a_404(), 1),
     ],
     ids=repr,
 )
