@@ -42,7 +42,14 @@ from tests.simulation.shop.machine import Machine
 from tests.simulation.shop.route import Route
 from tests.simulation.shop.scenario import App, Function
 from tests.simulation.shop.senders import item_of
-from tests.simulation.shop.world import FINAL_AFTER_S, LONG_TASK_S, REFUSALS, REPLAYING, World
+from tests.simulation.shop.world import (
+    CUSTOMERS_API,
+    FINAL_AFTER_S,
+    LONG_TASK_S,
+    REFUSALS,
+    REPLAYING,
+    World,
+)
 from tests.support.keyed import request_key
 
 _ENCRYPTION_KEY: Final = base64.b64encode(b"k" * 32).decode()
@@ -518,7 +525,7 @@ class Shop:
             options["contract"] = Contract(fence=Fence(is_key_consulted_first=name[:4] == "bank"))
         if name in REPLAYING:
             options["contract"] = Contract(stores_errors="after_execution_began")
-        api = Api(name, f"https://{name[:4]}", **options)
+        api = Api(name, None if name == CUSTOMERS_API else f"https://{name[:4]}", **options)
         api.transport = httpx.MockTransport(self._respond)
         return api
 
@@ -551,6 +558,8 @@ class Shop:
         if function.reads_body == "predicate":
             options["fail_on"] = lambda e: bool(_status(e)) and _is_sold_out(e.response)
 
+        url = "https://post/write" if function.api == CUSTOMERS_API else "/write"
+
         def client(api: Any) -> Any:
             if not function.uses_sdk:
                 return api
@@ -574,7 +583,7 @@ class Shop:
                 "may_repeat": function.options.get("on_unknown") == "retry",
                 "timeout_s": function.options.get("timeout", 30),
             }
-            response = yield client(api).post("/write", json=body)
+            response = yield client(api).post(url, json=body)
             if expects_sold_out and _is_sold_out(response):
                 self._record_refusal(function, work, response)
             if function.reads_body == "Rejected" and _is_sold_out(response):

@@ -31,7 +31,7 @@ from tests.simulation.shop.scenario import (
     Scenario,
     Wait,
 )
-from tests.simulation.shop.world import KEY_TTL_S, LONG_TASK_S, OUTAGE
+from tests.simulation.shop.world import CUSTOMERS_API, KEY_TTL_S, LONG_TASK_S, OUTAGE
 
 
 def add_routine_events(scenario: Scenario, rng: Random) -> Scenario:
@@ -56,7 +56,7 @@ def add_routine_events(scenario: Scenario, rng: Random) -> Scenario:
 def create_ordinary_day(scenario: Scenario, rng: Random) -> Scenario:
     """Return a scenario without crashes or operators, apart from the repair of one bad release."""
     app = App(
-        apis={"bank": {"idempotency_ttl": KEY_TTL_S}, "post": {}},
+        apis={"bank": {"idempotency_ttl": KEY_TTL_S}, "post": {}, CUSTOMERS_API: {}},
         options=scenario.app.options,
         is_async=scenario.app.is_async,
         is_ordinary=True,
@@ -130,7 +130,8 @@ class _Episodes:
 
     def hanging_endpoint(self) -> Iterator[Data]:
         """A recipient fails for more than ten attempts, or until the deadline."""
-        self._add_effect("e75", "post", has_done=self._pick_risk(True, False), on_unknown="retry")
+        api = CUSTOMERS_API if self.app.is_ordinary else "post"  # a provider's outage pages
+        self._add_effect("e75", api, has_done=self._pick_risk(True, False), on_unknown="retry")
         deadline = self._pick(None, 1500, 5 * 3600)  # the last one outlasts 20 attempts
         yield Fail("post", self._pick("drop", "lose", "error", "late"), OUTAGE)
         yield Enqueue("e75", 25, deadline=deadline, is_relative=self._pick(False, True))
