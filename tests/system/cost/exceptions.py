@@ -47,7 +47,7 @@ EXCEPTIONS = [
     ),
     Exemption(
         ("landed restore",),
-        "due delayed paused handlerless one-key many-keys large-incidents open-effects tenants",
+        "due delayed paused handlerless one-key many-keys large-incidents open-effects tenants outage",
         "Any open effect may have been sent in the lost interval. It reads their ids, and marks them in pages.",
     ),
     Exemption(
@@ -72,12 +72,12 @@ EXCEPTIONS = [
             "incidents without a worker",
             "landed incidents show {oldest_incident}",
         ),
-        "large-incidents",
+        "large-incidents outage",
         "The size of a listed incident is exact, because an action checks that the operator saw all members.",
     ),
     Exemption(
         ("landed incidents list",),
-        "retrying many-keys large-incidents many-incidents open-effects",
+        "retrying many-keys large-incidents many-incidents open-effects outage",
         "Its counts of incidents and of retried work are exact in --json. The dashboard's stop at 10,000.",
     ),
     Exemption(
