@@ -109,7 +109,10 @@ def read_identity(
     """Return the database's identity. It equals ``stored`` if the server and its setting have not changed."""
     if not is_postgres(conn.dialect):
         return DatabaseIdentity()
-    columns = literal_column(_SERVER, Text), literal_column(_OBJECTS, Text)
+    columns = (
+        literal_column(_SERVER, Text).label("server"),
+        literal_column(_OBJECTS, Text).label("objects"),
+    )
     server, objects = conn.execute(select(*columns).select_from(lineage)).one()
     identity = replace(stored, has_synchronous_standby=has_synchronous_standby(conn))
     is_incomplete = needs_timeline and stored.timeline is None
