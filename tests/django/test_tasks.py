@@ -74,3 +74,9 @@ def test_wagtail_runs_unchanged_with_a_real_worker(empty_postgres, tmp_path):
 def test_a_wrong_setting_fails_at_startup_and_names_the_fix(backend, fix, tmp_path):
     status, output = manage(describe_sqlite(tmp_path), "check", BACKEND=json.dumps(backend))
     assert (status, fix in output) == (1, True), output
+
+
+def test_commands_that_need_no_database_work_without_one():
+    """A Dockerfile runs them before any database is configured."""
+    status, output = manage({"ENGINE": "django.db.backends.dummy", "NAME": ""}, "check")
+    assert status == 0, output
