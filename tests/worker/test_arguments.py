@@ -1,11 +1,13 @@
 """Arguments, messages and results arrive as they were passed, or the call raises."""
 
+import asyncio
 import json
 from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from decimal import Decimal
 from enum import StrEnum
+from itertools import count
 from types import SimpleNamespace
 from typing import Any
 from uuid import UUID, uuid4
@@ -13,6 +15,8 @@ from zoneinfo import ZoneInfo
 
 import msgspec
 import pytest
+from hypothesis import example, given, settings
+from hypothesis import strategies as st
 from pydantic import AliasChoices, BaseModel, ConfigDict, Field, HttpUrl, SecretStr, field_validator
 from pydantic.alias_generators import to_camel
 from sqlalchemy import select, update
@@ -95,6 +99,7 @@ CHANGED: list[tuple[Any, Any]] = [
     (dict[str, Any], {"at": datetime(2026, 1, 2, tzinfo=ZoneInfo("UTC"))}),
     (float, float("nan")),
     (int, "7"),
+    (int, None),  # the id of a row that is not flushed yet
     (Any, object()),
 ]
 
@@ -155,6 +160,74 @@ async def test_enqueuing_rejects_an_argument_that_would_not_survive_serializatio
                 with pytest.raises(TypeError, match=rf"{function.name}\(what=") as raised:
                     function.later(db, "key", value)
                 assert "hunter2" not in str(raised.value)
+
+
+JSON = st.recursive(
+    st.none()
+    | st.booleans()
+    | st.integers()
+    | st.floats(allow_nan=False, allow_infinity=False)
+    | st.sampled_from([4.0, "é"]),
+    lambda inner: (
+        st.lists(inner, max_size=3) | st.dictionaries(st.sampled_from("zéa1"), inner, max_size=4)
+    ),
+    max_leaves=8,
+)
+
+
+def rewrite(value: Any) -> Any:
+    """Return an equal value that has another order of members, and integers for whole floats."""
+    if isinstance(value, dict):
+        return {name: rewrite(item) for name, item in reversed(value.items())}
+    if isinstance(value, list):
+        return list(map(rewrite, value))
+    is_whole = isinstance(value, float) and value.is_integer() and abs(value) < 2**53
+    return int(value) if is_whole else value
+
+
+@pytest.mark.slow
+@pytest.mark.real_loop
+def test_json_arrives_exactly_and_an_equal_value_is_the_same_call(app_db: AppDb) -> None:
+    app, arrived, keys = SampleApp(app_db), {}, map(str, count())
+    cases = [(Any, None), (Any | Refund, None)]  # msgspec converts one, and Pydantic the other
+    functions = [function for function, _ in declare(app, cases, arrived)]
+
+    @app.landed.job(debounce=True)
+    def merged(db: Session, key: str, what: Any) -> None:
+        arrived[key] = what
+
+    @settings(max_examples=25, deadline=None)
+    @given(JSON)
+    @example({"title": [4.0], "author": {"z": -0.0, "a": None}})
+    def check(value: Any) -> None:
+        passed = {next(keys): function for function in (*functions, merged)}
+        with app.sessions.begin() as db:
+            for key, function in passed.items():
+                assert function.later(db, key, value).created
+                assert not function.later(db, key, rewrite(value)).created
+        runner.run(app.work())
+        assert {repr(arrived[key]) for key in passed} == {repr(value)}
+
+    with asyncio.Runner() as runner:
+        runner.run(app.__aenter__())
+        try:
+            check()
+        finally:
+            runner.run(app.__aexit__())
+
+
+@on_sqlite
+async def test_a_set_is_stored_in_one_order_and_a_whole_float_fits_an_int(app_db: AppDb) -> None:
+    app, arrived = SampleApp(app_db), {}
+    first, second = {"z": {0, 8}, "a": set()}, {"a": set(), "z": {8, 0}}
+    assert list(first["z"]) != list(second["z"])
+    declared = declare(app, [(dict[str, set[int]], (first, second)), (int, (4.0, 4))], arrived)
+    async with app:
+        for function, values in declared:
+            created = [app.enqueue(function, function.name, value).created for value in values]
+            assert created == [True, False]
+        await app.work()
+    assert (list(arrived["store0"]), repr(arrived["store1"])) == (["z", "a"], "4")
 
 
 async def test_reusing_a_key_with_another_large_integer_raises_even_if_both_round_to_the_same_float(
