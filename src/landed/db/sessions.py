@@ -64,11 +64,13 @@ _LOGGER: Final = logging.getLogger("landed")
 class UncommittedCalls:
     """The calls such as ``later`` that a session has yet to commit or roll back.
 
-    If its transaction ends in any other way, the source lines of those calls are logged.
+    If its transaction ends in any other way, the source lines of those calls are logged as an error.
     """
 
     def __init__(self) -> None:
         self.calls: dict[object, tuple[SessionTransaction | None, str]] = {}
+        self.on_discarded: Callable[[str], None] | None = None
+        """Also receives that error."""
         self._is_listening = False
 
     @classmethod
@@ -125,11 +127,14 @@ class UncommittedCalls:
         lines = dict.fromkeys(line for _, line in self.calls.values())
         self.calls = {}
         if lines and sys.exception() is None:
-            _LOGGER.warning(
-                "The job, effect or message from %s was discarded, because its session ended without "
-                "a commit. Call db.commit() after that line.",
-                ", ".join(lines),
+            error = (
+                f"The job, effect or message from {', '.join(lines)} was discarded, because its session "
+                "ended without a commit. Call db.commit() after that line. To discard it on purpose, call "
+                "db.rollback()."
             )
+            _LOGGER.error("%s", error)
+            if self.on_discarded is not None:
+                self.on_discarded(error)
 
     __del__ = _report  # the session was never closed
 
@@ -146,10 +151,13 @@ _DEFERRED: Final = "landed.soon"
 _HAS_LISTENERS: Final = "_landed_has_deferred_listeners"
 
 
-def run_in_sync_session(db: Any, work: Callable[[Session], T]) -> Any:
+def run_in_sync_session(
+    db: Any, work: Callable[[Session], T], *, on_discarded: Callable[[str], None] | None = None
+) -> Any:
     """Call ``work`` with the SQLAlchemy session ``db``, and return its result.
 
-    If ``db`` is an ``AsyncSession``, return an awaitable of the result.
+    If ``db`` is an ``AsyncSession``, return an awaitable of the result. ``on_discarded`` receives an error
+    message if the session ends with neither a commit nor a rollback.
     """
     if isinstance(db, scoped_session | async_scoped_session):
         db = db()
@@ -157,7 +165,9 @@ def run_in_sync_session(db: Any, work: Callable[[Session], T]) -> Any:
     if session is not db and not session.in_transaction():
         session.begin()
     if HANDLER_TX not in session.info:
-        work = UncommittedCalls.of(session).track(session, work)
+        calls = UncommittedCalls.of(session)
+        calls.on_discarded = on_discarded
+        work = calls.track(session, work)
     return work(db) if session is db else DeferredEnqueue(db, work)
 
 

@@ -202,6 +202,8 @@ class _AppRun:
         self.url: URL = self.landed.runtime.sessions.kw["bind"].url
         self.passed: list[Boundary] = []
         self.network_violations: list[str] = []
+        self.discarded: list[str] = []
+        """The errors about work whose session has ended without a commit."""
         self.has_begun = False
         self.has_crashed = False
         self.crashed = asyncio.Event()
@@ -274,6 +276,7 @@ async def _run_app(
 
     await landed.start()
     _instrument(landed)
+    landed.runtime.on_discarded = run.discarded.append
     for engine in (landed.runtime.engine, landed.runtime.sessions.kw["bind"]):
         _runs[id(engine.dialect)] = run
     earlier_tasks = asyncio.all_tasks()
@@ -337,6 +340,8 @@ async def _verify(
     try:
         if run.network_violations:
             raise BoundaryError(boundary, of, "a handler sends nothing", run.network_violations[0])
+        if run.discarded:
+            raise BoundaryError(boundary, of, "enqueued work is committed", run.discarded[0])
         violations = await runtime.database.read(broken_invariants)
         if violations:
             first = violations[0]

@@ -226,7 +226,9 @@ def _read_unknown(db: AppConnection) -> list[_UnknownEffects]:
 
 
 _SNAPSHOT: Final = SharedRead(
-    _read_snapshot, unknown_requests.sweep_sync, priority=Priority.BACKGROUND
+    _read_snapshot,
+    lambda _, database: unknown_requests.sweep_sync(database),
+    priority=Priority.BACKGROUND,
 )
 
 

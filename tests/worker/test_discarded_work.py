@@ -1,0 +1,81 @@
+"""A ``later`` whose session ends without a commit is an error in the log, and fails a test."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+from sqlalchemy.orm import Session
+
+from landed.testing import crash_test, harness, harness_sync
+from tests.support.databases import on_sqlite
+from tests.support.sample_app import SampleApp
+
+pytestmark = on_sqlite
+
+DISCARDED = r"test_discarded_work.py:\d+ was discarded"
+
+
+def create(app_db: Any, driver: str | None = None) -> tuple[SampleApp, Any]:
+    app = SampleApp(app_db, driver)
+    return app, app.landed.job(name="send_link", atomic=False)(lambda: None)
+
+
+def enqueue_after_the_commit(db: Session, job: Any) -> None:
+    db.commit()
+    job.later(db)
+
+
+@pytest.mark.parametrize("end", ["close", "commit", "rollback"])
+async def test_only_work_without_a_commit_or_a_rollback_is_logged_as_an_error(app_db, end, caplog):
+    app, job = create(app_db)
+    async with app:
+        with app.sessions() as db:
+            enqueue_after_the_commit(db, job)
+            getattr(db, end)()
+    levels = [record.levelname for record in caplog.records if "discarded" in record.getMessage()]
+    assert levels == ["ERROR"] * (end == "close")
+
+
+@pytest.mark.real_loop
+@pytest.mark.parametrize("settles", [False, True])
+def test_the_harness_fails_at_the_next_settle_or_at_its_end(app_db, settles):
+    app, job = create(app_db)
+    reached = []
+
+    def run_test(conn: Any) -> None:
+        with harness_sync(app.landed, conn) as world:
+            with app.sessions() as db:
+                enqueue_after_the_commit(db, job)
+            if settles:
+                world.settle()
+            reached.append("end")
+
+    engine = app.sessions.kw["bind"]
+    with engine.begin() as conn, pytest.raises(AssertionError, match=DISCARDED):
+        run_test(conn)
+    engine.dispose()
+    assert reached == ["end"] * (not settles)
+
+
+async def test_the_async_harness_fails(app_db):
+    app, job = create(app_db, "sqlite+aiosqlite")
+
+    async def run_test(conn: Any) -> None:
+        async with harness(app.landed, conn), app.sessions() as db:
+            await job.later(db)
+
+    async with app.sessions.kw["bind"].begin() as conn:
+        with pytest.raises(AssertionError, match=DISCARDED):
+            await run_test(conn)
+
+
+async def test_a_crash_test_fails(app_db):
+    app, job = create(app_db)
+
+    def scenario(_: object) -> None:
+        with app.sessions() as db:
+            enqueue_after_the_commit(db, job)
+
+    with pytest.raises(AssertionError, match=DISCARDED):
+        await crash_test(lambda _: app, scenario, lambda _: None)
