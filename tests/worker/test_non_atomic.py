@@ -146,7 +146,31 @@ async def test_a_debounced_job_that_has_failed_permanently_does_not_block_later_
         assert (app.notes(), await app.incidents()) == (["indexed"] * 3, [])
 
 
-async def test_an_effect_without_a_key_is_rejected_and_one_with_a_key_is_sent_once(app_db):
+@pytest.mark.slow
+async def test_only_a_success_with_equal_arguments_closes_a_debounced_jobs_incident(app_db):
+    app = Shop(app_db)
+    failing = {7}
+
+    @app.landed.job(atomic=False, debounce=True, retries=0)
+    def reindex(product: int) -> None:
+        if product in failing:
+            raise ValueError
+        app.commit(f"indexed {product}")
+
+    async with app:
+        for product in (7, 8, 7):
+            app.enqueue(reindex, product)
+            await app.work()
+        (incident,) = await app.incidents()
+        assert (incident["count"], app.notes()) == (2, ["indexed 8"])
+        # A retry merges with a waiting call, instead of running beside it.
+        failing.clear()
+        app.enqueue(reindex, 7)
+        assert await app.resolve(incident, "retry") == 200
+        assert (app.notes(), await app.incidents()) == (["indexed 8", "indexed 7"], [])
+
+
+async def test_an_effect_without_a_key_is_rejected_unless_it_may_be_repeated(app_db):
     app, sent = Shop(app_db), []
 
     @app.landed.effect(key="{order}", on_unknown="retry")
@@ -157,17 +181,22 @@ async def test_an_effect_without_a_key_is_rejected_and_one_with_a_key_is_sent_on
     def thank(api: Any) -> None:
         sent.append("thanked")
 
+    @app.landed.effect(key=None, on_unknown="incident")
+    def pay(api: Any) -> None:
+        sent.append("paid")
+
     @confirm.done(atomic=False)
     def confirmed(result: Result) -> None:
         app.commit("done", lambda db: confirm.later(db, 7))
         app.commit("thanks", thank.later)
+        app.commit("payment", pay.later)
 
     async with app:
         app.commit("ordered", lambda db: confirm.later(db, 7))
         await app.work()
     ((state, error),) = failures(app_db)
-    assert (state, "thank has key=None" in error) == ("parked", True)
-    assert (app.notes(), sent) == (["ordered", "done"], ["confirmed"])
+    assert (state, "pay has key=None" in error) == ("parked", True)
+    assert (app.notes(), sent) == (["ordered", "done", "thanks"], ["confirmed", "thanked"])
 
 
 def without_session(argument: Any) -> None: ...
