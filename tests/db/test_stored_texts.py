@@ -6,6 +6,8 @@ from landed.db.stored_texts import StoredText
 RELEASED = {
     "HELD_BACK": "Earlier calls are still running after their timeout",
     "WORKER_DIED": "the worker process died while running it",
+    "LOST_RUN": "The task's worker stopped or became unreachable while running it.",
+    "CUT_OFF_RUN": "An outage of the database interrupted the task.",
     "NEVER_ENDED": "Its thread was still running, long after its timeout, when its worker stopped.",
     "PARSED_LATER": "parsed later, and stored as new events",
 }

@@ -83,6 +83,24 @@ async def test_a_schedule_continues_beside_a_run_that_is_parked_or_has_a_long_ba
     assert calls == [10, 20, 30, 40, 50, 0]
 
 
+@pytest.mark.parametrize(("options", "counts"), [({}, [20]), ({"backoff": 1}, range(2, 6))])
+async def test_a_failing_schedule_with_an_incident_runs_at_each_tick_unless_it_has_a_backoff(
+    app_db, options, counts
+):
+    app, calls = SampleApp(app_db), []
+
+    @app.landed.job(cron="* * * * *", **options)
+    def sweep(db: Session) -> None:
+        calls.append(app.world.now)
+        if app.world.now < START + HOUR * 0.75:
+            raise KeyError
+
+    await run_hours(app, 1)
+    minutes = [(call - START) / timedelta(minutes=1) for call in calls]
+    assert sum(24.5 < minute < 44.5 for minute in minutes) in counts
+    assert sum(minute > 44.5 for minute in minutes) <= 17, "the failed ticks have piled up"
+
+
 @pytest.mark.parametrize("is_rescheduled", [False, True])
 async def test_a_tick_does_not_wait_for_a_run_that_the_application_has_delayed(
     app_db, is_rescheduled

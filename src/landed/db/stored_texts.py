@@ -14,7 +14,18 @@ class StoredText(StrEnum):
     """In ``tasks.last_error``. A schedule does not wait for such a run, and a repeat opens an incident."""
     WORKER_DIED = "the worker process died while running it"
     """In ``tasks.last_error``. The last failure of such a parked job is already counted as a lost worker."""
+    LOST_RUN = "The task's worker stopped or became unreachable while running it."
+    """Begins ``tasks.last_error`` of a task that starts at most once. A schedule's next success cancels it."""
+    CUT_OFF_RUN = "An outage of the database interrupted the task."
+    """The same, if the function has raised because of that outage."""
     NEVER_ENDED = "Its thread was still running, long after its timeout, when its worker stopped."
     """In ``attempts.error``. Three such attempts show that the task itself is at fault."""
     PARSED_LATER = "parsed later, and stored as new events"
     """In ``receipts.disposition_reason``. A replay skips such a delivery, because it takes its events."""
+
+
+def is_interruption(error: object) -> bool:
+    """Return whether ``tasks.last_error`` says that a run of a task that starts at most once was interrupted."""
+    return isinstance(error, str) and error.startswith(
+        (StoredText.LOST_RUN, StoredText.CUT_OFF_RUN)
+    )

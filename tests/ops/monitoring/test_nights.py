@@ -5,7 +5,7 @@ import random
 import pytest
 from sqlalchemy.orm import Session
 
-from landed import Result, Retry
+from landed import Result, Snooze
 from tests.ops.monitoring.nights import DAY, JobError, bank, known_limit, night, with_done
 
 pytestmark = [pytest.mark.slow, pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)]
@@ -465,7 +465,7 @@ async def test_declines(shop):
 @night
 async def test_polling(shop):
     """A job waits five hours for a report."""
-    poll = shop.job("poll", lambda: shop.now < 300 and Retry(after=600))
+    poll = shop.job("poll", lambda: shop.now < 300 and Snooze(after=600))
     await shop.start()
     shop.later(poll)
     await shop.until(360)

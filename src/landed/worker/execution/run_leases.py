@@ -1,159 +1,83 @@
 """Keeps a function with ``atomic=False`` from being started again while it runs.
 
-Such a function has no transaction that could lock its task, and its worker cannot renew a lease while
-it blocks the event loop or holds the GIL. So the worker stores the id of a *run lock* in the task's row
-before the call. No worker claims such a row, and nothing cancels or reschedules it.
-
-On PostgreSQL, the run lock is an advisory lock, which lasts for as long as the worker's connection. On
-SQLite, a thread renews the leases instead. ``Takeover`` frees the tasks of a worker that has lost both
-its lock and its leases.
+Such a function has no transaction that could lock its task. So the worker sets the task's ``run_lock``
+before the call. No worker claims such a row, and nothing cancels or reschedules it, even after its lease
+has expired. ``LeaseThread`` renews that lease, and ``Takeover`` clears ``run_lock`` after a minute without
+a renewal.
 """
 
 from __future__ import annotations
 
 import asyncio
 import threading
+import time
 from collections.abc import Callable
 from concurrent.futures import Future
-from contextlib import suppress
+from functools import partial
 from typing import Any, Final
 
-from sqlalchemy import ColumnElement, Row, exists, func, select, text, update
+from sqlalchemy import ColumnElement, Row, exists, select, update
 
-from landed._internal.errors import StorageError
-from landed.db.connection import AppConnection, is_postgres
-from landed.db.database import Database, restart_as_read_committed
-from landed.db.deadlines import current_deadline, ending_with_process
+from landed.db.connection import AppConnection
+from landed.db.database import Database
 from landed.db.pools import create_waiter
 from landed.db.statements import StatementParts
 from landed.db.tables import tasks
 from landed.worker.dispatch.dispatcher import LEASE_S, ConditionalLoop
+from landed.worker.dispatch.loops import POLL_S
 from landed.worker.dispatch.stalls import excluding_from_round
-from landed.worker.store import incidents
+from landed.worker.store import claims, incidents
 
-_LOCK_IDS: Final = 1 << 62
-_LEASE_US: Final = int(LEASE_S * 1_000_000)
-_REFRESH_S: Final = LEASE_S / 3
-_RECONNECT_S: Final = 0.5
-_CONFIRM_S: Final = LEASE_S / 2
-"""The time that a live worker gets to take its lock again, or to renew its lease."""
-_KEEPALIVES: Final = {
-    "tcp_keepalives_idle": 30,
-    "tcp_keepalives_interval": 10,
-    "tcp_keepalives_count": 3,
-    "tcp_user_timeout": 60_000,
-}
-"""With these, PostgreSQL notices within a minute that a directly connected host has vanished."""
+LEASE_US: Final = int(LEASE_S * 1_000_000)
+_RENEW_S: Final = LEASE_S / 3
+_SUSPECT_S: Final = 30.0
+"""How long after its last renewal a lease is first watched."""
+_WATCH_TIMEOUTS: Final = 1.5
+"""How long it is then watched, in timeouts of the database: 30 s by default.
+
+After an outage, a live worker may need one timeout to give up a silent connection.
+"""
 
 
-class RunLock:
-    """A worker's proof that it is alive, which lasts until its last user has left. Thread-safe.
-
-    The running functions of a worker share one. With a connection for each, long tasks would fill a
-    pooler, and leave nothing for their own queries.
+class LeaseThread:
+    """Renews the leases of running functions, one of which may block the event loop. Thread-safe.
 
     Args:
         database: The worker's database.
-        silence_max_s: How long PostgreSQL keeps the lock for a worker that sends nothing.
         on_failure: Receives each exception after which it keeps trying.
     """
 
-    def __init__(
-        self, database: Database, silence_max_s: float, on_failure: Callable[[Exception], None]
-    ) -> None:
-        self.id = database.context.new_id().int % _LOCK_IDS
+    def __init__(self, database: Database, on_failure: Callable[[Exception], None]) -> None:
         self._database = database.for_functions()
-        self._silence_max_s = max(silence_max_s, LEASE_S)
         self._on_failure = on_failure
         self._mutex = threading.Lock()
-        self._users = 1  # its creator
-        self._acquired: Future[None] = Future()
-        self._acquired.set_running_or_notify_cancel()  # so that no waiter can cancel it for all
-        self._released: Future[None] = Future()
-        if database.is_shared_connection or not database.is_postgres:
-            self._acquired.set_result(None)
-        if not database.is_shared_connection:
-            keep_alive = self._keep_lock if database.is_postgres else self._renew_periodically
-            threading.Thread(target=keep_alive, name="landed run lock", daemon=True).start()
+        self._claims: list[claims.Claim] = []
+        self._emptied: Future[None] = Future()
 
-    def join(self) -> bool:
-        """Add a user, who must call ``leave``. Return ``False`` if the lock has already ended."""
+    def add(self, claim: claims.Claim) -> None:
+        """Renew a lease, until ``remove`` has been called as often."""
         with self._mutex:
-            if self._users == 0:
-                return False
-            self._users += 1
-            return True
+            if not self._claims:
+                self._emptied = Future()
+                if not self._database.is_shared_connection:
+                    renew = partial(self._renew_until, self._emptied)
+                    threading.Thread(target=renew, name="landed leases", daemon=True).start()
+            self._claims.append(claim)
 
-    def leave(self) -> None:
-        """Remove a user, and release the lock if that was the last."""
+    def remove(self, claim: claims.Claim) -> None:
+        """Stop renewing a lease. The thread ends with the last one."""
         with self._mutex:
-            self._users -= 1
-            if self._users == 0:
-                self._released.set_result(None)
+            self._claims.remove(claim)
+            if not self._claims:
+                self._emptied.set_result(None)
 
-    async def wait_until_acquired(self) -> None:
-        """Wait for the lock, or raise ``StorageError`` if the database fails first."""
-        await asyncio.wrap_future(self._acquired)
-
-    async def detect_loss(self) -> None:
-        """Record a failure of the database if it has lost this lock, before the next ping would notice."""
-        database = self._database
-        if database.is_postgres and not database.is_shared_connection:
-            is_free = select(func.pg_try_advisory_xact_lock(self.id))
-            with suppress(StorageError):  # `read` has recorded it
-                if await database.read(lambda db: db.conn.scalar(is_free)):
-                    database.server.record_failure()
-
-    def _keep_lock(self) -> None:
-        """Hold the advisory lock, and take it again whenever its connection is lost."""
-        is_released_within = create_waiter(self._released)
-        while True:
+    def _renew_until(self, emptied: Future[None]) -> None:
+        is_emptied_within = create_waiter(emptied)
+        while not is_emptied_within(_RENEW_S):
+            renew = partial(claims.renew, claims=list(self._claims), lease_us=LEASE_US)
             try:
-                self._database.transact_sync(self._hold_lock)
-            except Exception as e:  # noqa: BLE001  # the functions continue, so this must too
-                if not self._acquired.done():
-                    self._acquired.set_exception(e)
-                    return
-                self._on_failure(e)
-            if is_released_within(_RECONNECT_S):
-                return
-
-    def _hold_lock(self, db: AppConnection) -> None:
-        """Hold the lock in a transaction, because a pooler keeps nothing else on one connection.
-
-        That transaction has no id, no snapshot and no table lock, so it does not hold back VACUUM.
-        """
-        execute = db.conn.exec_driver_sql
-        # Above READ COMMITTED, the first query's snapshot would stay until the end.
-        restart_as_read_committed(db.conn)
-        settings = ", ".join(
-            f"pg_catalog.set_config('{name}', '{value}', true)"
-            for name, value in _KEEPALIVES.items()
-        )
-        # Shared, because the server may still hold it for a connection that was cut off.
-        db.conn.execute(select(func.pg_advisory_xact_lock_shared(self.id), text(settings)))
-        # Unlike a SELECT, this leaves no snapshot behind. It also restarts the timeout.
-        silence_ms = round(self._silence_max_s * 1000)
-        ping = f"SET LOCAL idle_in_transaction_session_timeout = {silence_ms}"
-        execute(ping)
-        if (deadline := current_deadline()) is not None:
-            deadline.extend(self._silence_max_s)  # a function may hold the GIL for that long
-        with ending_with_process(db.conn):  # a function may use a process pool
-            if not self._acquired.done():
-                self._acquired.set_result(None)
-            is_released_within = create_waiter(self._released)
-            while not is_released_within(_REFRESH_S):
-                execute(ping)
-
-    def _renew_periodically(self) -> None:
-        def renew(db: AppConnection) -> None:
-            own_tasks = update(tasks).where(tasks.c.run_lock == self.id)
-            db.conn.execute(own_tasks.values(lease_until=db.now + _LEASE_US))
-
-        is_released_within = create_waiter(self._released)
-        while not is_released_within(_REFRESH_S):
-            try:
-                self._database.transact_sync(renew)
+                # Without a transaction, which a function that takes the GIL would keep open.
+                self._database.transact_sync(renew, needs_transaction=False)
             except Exception as e:  # noqa: BLE001  # the next renewal follows
                 self._on_failure(e)
 
@@ -161,55 +85,61 @@ class RunLock:
 class Takeover(ConditionalLoop):
     """The worker loop that frees the started tasks of dead workers, so that they can be claimed again.
 
-    After an outage, live workers have no lock and no lease either. So it checks twice, with a pause between.
+    After an outage, the leases of live workers have expired too. So a lease must also stay unchanged
+    while this worker watches it, and can reach the database.
     """
 
     name = "takeover"
 
     def __init__(self, database: Database) -> None:
         self._database = database
+        self.is_stopping = False
+        """Ends the watch, so that it does not delay a shutdown."""
 
     def condition(self, parts: StatementParts) -> ColumnElement[bool]:
         """Return a SQL condition that is true if a started task's lease was not renewed in time."""
         return exists().where(_has_missed_renewal(parts.now))
 
     async def run_once(self) -> int:
-        """Free the tasks whose worker shows no sign of life, and return their number."""
+        """Watch the silent tasks until each is renewed or freed, and return the number of freed ones."""
         database = self._database
-        if self._is_after_outage() or not await database.read(_find_silent_tasks):
-            return 0
-        # On SQLite, this waits for a long transaction, which has also delayed the renewals.
-        suspects = await database.transact(_find_silent_tasks)
-        with excluding_from_round():
-            await asyncio.sleep(_CONFIRM_S)
-        if self._is_after_outage():
-            return 0
-        return await database.transact(
-            lambda db: _free_tasks(db, suspects & _find_silent_tasks(db))
-        )
-
-    def _is_after_outage(self) -> bool:
-        """Return whether another worker may still be waiting for a connection that went silent."""
-        server = self._database.server
-        return server.has_failed_within(1.25 * server.timeout_s)
+        server = database.server
+        freed_count = 0
+        first_seen_s: dict[Row[Any], float] = {}
+        is_watching = bool(await database.read(_find_silent_tasks))
+        while is_watching:
+            watched_since_s = time.monotonic() - _WATCH_TIMEOUTS * server.timeout_s
+            # On SQLite, this waits for a long transaction, which has also delayed the renewals.
+            silent = await database.transact(_find_silent_tasks)
+            first_seen_s = {row: first_seen_s.get(row, time.monotonic()) for row in silent}
+            lost = {
+                row
+                for row, seen_s in first_seen_s.items()
+                if max(seen_s, server.failed_at_s) <= watched_since_s
+            }
+            if lost:
+                freed_count += await database.transact(partial(_free_tasks, silent_tasks=lost))
+            if is_watching := lost != silent and not self.is_stopping:
+                with excluding_from_round():
+                    await asyncio.sleep(POLL_S)
+        return freed_count
 
 
 def _has_missed_renewal(now_us: ColumnElement[int]) -> ColumnElement[bool]:
-    expires_soon = tasks.c.lease_until < now_us + int(_CONFIRM_S * 1_000_000)
+    is_silent = tasks.c.lease_until < now_us - int((_SUSPECT_S - LEASE_S) * 1_000_000)
     # Without statistics, PostgreSQL assumes that IS NOT NULL matches most rows, and scans the backlog.
-    return tasks.c.run_lock.between(0, _LOCK_IDS) & expires_soon
+    # 0.4.0 has stored random numbers in this range.
+    return tasks.c.run_lock.between(0, 1 << 62) & is_silent
 
 
 def _find_silent_tasks(db: AppConnection) -> set[Row[Any]]:
-    """Return the started tasks whose worker has missed a renewal and does not hold its lock."""
+    """Return the started tasks whose worker has missed its renewals."""
     query = select(*tasks.c["task_id", "lease_until"]).where(_has_missed_renewal(db.now))
-    if is_postgres(db.conn.dialect):
-        query = query.where(func.pg_try_advisory_xact_lock(tasks.c.run_lock))
     return set(db.conn.execute(query))
 
 
 def _free_tasks(db: AppConnection, silent_tasks: set[Row[Any]]) -> int:
-    """Remove the run lock from tasks. Their expired lease remains, so the next claim counts a crash."""
+    """Clear ``run_lock`` of tasks. Their expired lease remains, so the next claim counts a crash."""
     query = select(tasks.c.task_id).where(
         tasks.c.task_id.in_([row.task_id for row in silent_tasks]), _has_missed_renewal(db.now)
     )

@@ -1,0 +1,38 @@
+"""Cancels the parked jobs whose work a later success has done, and closes their incidents.
+
+That applies to a debounced job with equal arguments, and to an interrupted run of a schedule whose runs
+all do the same work.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from msgspec.structs import replace
+
+from landed._internal.tenants import unscoped
+from landed.db.connection import AppConnection
+from landed.worker.execution.loaded_task import LoadedTask
+from landed.worker.store import incidents, tasks
+
+
+def find_superseded(db: AppConnection, task: LoadedTask) -> LoadedTask:
+    """Return a task with its ``superseded_ids``.
+
+    Call this before it starts, because it does not see the changes of a job that is enqueued later.
+    """
+    if not task.may_supersede:
+        return task
+    if task.handler.has_equal_ticks:
+        return replace(task, superseded_ids=tasks.find_interrupted_runs(db.conn, task.row.function))
+    return replace(task, superseded_ids=tasks.find_parked_equals(db.conn, task.row))
+
+
+def cancel_superseded(db: AppConnection, ended: Sequence[LoadedTask]) -> None:
+    """Cancel the ``superseded_ids`` of those of the tasks that have succeeded, if they are still parked."""
+    for task in ended:
+        if task.superseded_ids and tasks.find_done(db.conn, [task.row.task_id]):
+            ids = tasks.lock_parked(db.conn, task.superseded_ids)
+            why = f"the later run {unscoped(task.row.key)} has done the same work"
+            tasks.cancel(db, ids, why=why)
+            incidents.close_subjects(db, ids, note=why)
