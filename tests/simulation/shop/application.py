@@ -36,7 +36,7 @@ from landed import (
     Tombstoned,
 )
 from landed.effects import Contract, Fence, StatusMap
-from tests.simulation.shop import conflicts, schedules
+from tests.simulation.shop import conflicts, interruptions, schedules
 from tests.simulation.shop.history import History, Work
 from tests.simulation.shop.machine import Machine
 from tests.simulation.shop.route import Route
@@ -336,7 +336,8 @@ class Shop:
     def _commit(self, db: Any, function: Function, work: Work, **details: Any) -> Calls:
         """Do what every handler, job and ``done`` function does."""
         self._history.refresh()
-        fault = self._world.begin(work, retries=function.options.get("retries"))
+        retries = function.options.get("retries")
+        fault = self._world.begin(work, retries=retries, is_atomic=function.is_atomic)
         if function.is_atomic:
             if fault == "commit":
                 yield db.commit()
@@ -359,9 +360,10 @@ class Shop:
                     yield from self._enqueue_part(one, (cause, part), work)
             self._world.trigger_fault(work, fault)
         if work.kind == "job":
-            if fault == "long":
+            if fault in ("long", "very long"):
+                seconds = LONG_TASK_S if fault == "long" else interruptions.DURATION_S
                 timeout_s = function.options.get("timeout", 3600)
-                working = self._world.take_long(work, LONG_TASK_S, timeout_s)
+                working = self._world.take_long(work, seconds, timeout_s)
             else:
                 working = self._world.spend_time(_WORKING_S)
             yield self._wait_for(working)
@@ -370,7 +372,8 @@ class Shop:
         )
 
     def _enqueue_part(self, work: Work, cause: tuple[object, int], by: Work) -> Calls:
-        if self.app.get(work.function).is_keyless_effect:
+        function = self.app.get(work.function)
+        if function.is_keyless_effect and function.options.get("on_unknown") != "retry":
             # Landed must reject it, because it could not recognize the call of a retry or a replay.
             with suppress(ConfigurationError):
                 yield from self._in_own_session(lambda db: self.enqueue(db, work, cause[0], by=by))

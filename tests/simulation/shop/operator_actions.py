@@ -151,6 +151,7 @@ class Operator:
                     kind=incident["kind"],
                     actions=[option["action"] for option in incident["actions"]],
                     text=f"{incident['summary']}. {incident['description']}",
+                    error=(incident.get("error") or {}).get("text"),
                     is_in_progress=bool(incident.get("progress") or incident["note"]) or None,
                 )
         return incidents

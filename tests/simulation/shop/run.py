@@ -6,7 +6,6 @@ import asyncio
 import json
 import logging
 import re
-import shlex
 import tempfile
 import traceback
 from collections.abc import Iterator
@@ -26,7 +25,7 @@ from tests.simulation.shop.deployment import POLL_S, Deployment, Process, StuckE
 from tests.simulation.shop.history import Fact, History, Work
 from tests.simulation.shop.invariants import Oracle
 from tests.simulation.shop.machine import Killed, Machine
-from tests.simulation.shop.operator_actions import FINAL_STATES, Operator
+from tests.simulation.shop.operator_actions import Operator
 from tests.simulation.shop.scenario import TENANTS, App, Scenario
 from tests.simulation.shop.senders import SOURCE
 
@@ -321,12 +320,30 @@ class Run:
                 await self._deployment.skip(step.seconds / step.hops)
         await self._deployment.wait_until_unfrozen()
         await self._operator.incidents()
+        self._history.record("waited")
 
     async def _crash(self, step: steps.Crash) -> None:
         host = self._process().host
         host.commits_left, host.dies_after_commit = step.commits or None, step.is_after_commit
         if not step.commits:
             self._machine.kill(host)
+
+    async def _interrupt(self, step: steps.Interrupt) -> None:
+        machine, history = self._machine, self._history
+        ended = {fact.began.number for fact in history.find("ended_long")}
+        running = [fact for fact in history.find("began_long") if fact.number not in ended]
+        if not running or running[-1].work.kind != "job":
+            return
+        host = machine.hosts[running[-1].host]
+        if step.kills:
+            history.record("killed_long", running[-1].work)
+            machine.kill(host)
+            return
+        machine.outage_until_s = machine.now_s() + step.outage
+        await self._deployment.run_for(step.outage - 0.001)
+        machine.pause(host.name)
+        await self._deployment.run_for(step.frozen)
+        machine.resume(host.name)
 
     async def _restart(self, _step: object) -> None:
         old = self._process()
@@ -473,23 +490,22 @@ class Run:
         if app is None:
             return
         await self._retire_old_releases()
-        if (error := await self._try_to_start(app, step)) is not None:
-            if step.change in _IDENTITY_CHANGES:
-                return
-            if step.change != "remove" or not await self._has_unfinished_work(step.function):
+        error, report = await self._try_to_start(app, step)
+        if error is not None:
+            if step.change not in _IDENTITY_CHANGES:
                 history.fail("safe_deploy_starts", f"{step.change}: {error}")
-                return
-            for command in re.findall(r"run: landed admin (.*) --app", error):
-                await self._command("admin", *shlex.split(command))
-            await deployment.restart(app)
+            return
+        if step.change == "remove" and self._scenario.seed % 2:  # otherwise nobody confirms it
+            for name in report["stranded"]:
+                await deployment.run_command("admin", "remove-handler", name)
         if step.change != "app":  # that changes no function, so it excuses nothing
             history.record("deployed", change=step.change, function=step.function)
         self._previous = old
         if not step.overlaps:
             await self._retire_old_releases()
 
-    async def _try_to_start(self, app: App, step: steps.Deploy) -> str | None:
-        """Start a release, and return the error if Landed rejects it."""
+    async def _try_to_start(self, app: App, step: steps.Deploy) -> tuple[str | None, Any]:
+        """Start a release. Return the error if Landed rejects it, and the report of ``landed doctor``."""
         deployment, error, report = self._deployment, None, None
         with deployment.paused():
             if step.change in ("remove", *_IDENTITY_CHANGES):
@@ -500,15 +516,7 @@ class Run:
                 error = self._history.record("rejected_deploy", error=str(rejection)).error
         if report is not None and bool(report["deploy"]) != bool(error):
             self._history.fail("doctor_predicts_startup", f"{report['deploy']}, but: {error}")
-        return error
-
-    async def _has_unfinished_work(self, function: str) -> bool:
-        ids = (function, function.replace("e", "d"))
-        return any(
-            item["state"] not in FINAL_STATES
-            and re.search(rf"\b({'|'.join(ids)})(_|\b)", item["function"] or "")
-            for item in await self._operator.activity()
-        )
+        return error, report
 
     async def _retire_old_releases(self) -> None:
         await self._deployment.drain()

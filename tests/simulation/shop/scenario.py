@@ -232,6 +232,17 @@ class Crash(Data):
 
 
 @data
+class Interrupt(Data):
+    """Disturb the process that runs a long task."""
+
+    outage: float = 0
+    """For how long the database is unavailable to all processes."""
+    frozen: float = 0
+    """For how long that process is frozen afterwards."""
+    kills: bool = False
+
+
+@data
 class Restart(Data):
     """Start another process of the newest release, and stop the old one while its work is running."""
 
