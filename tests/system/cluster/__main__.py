@@ -137,7 +137,7 @@ def main() -> int:
     if missing := list_missing():
         sys.exit(f"The cluster needs {', '.join(missing)}.")
     print(
-        f"All steps take about 25 minutes. The processes' logs are saved in {LOGS}.\n", flush=True
+        f"All steps take about 30 minutes. The processes' logs are saved in {LOGS}.\n", flush=True
     )
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     with ExitStack() as stack:

@@ -2,6 +2,7 @@
 
 import logging
 import os
+import time
 from datetime import timedelta
 
 import httpx
@@ -98,6 +99,24 @@ async def shipped(result: Result, db: AsyncSession) -> None:
 @payout.done
 async def paid_out(result: Result, db: AsyncSession) -> None:
     await record(db, "payout", result.arguments["ref"], int(result.succeeded is True))
+
+
+def export(ref: str, seconds: int) -> None:
+    httpx.post(f"{PROVIDER}/export-start", json={"ref": ref}).raise_for_status()
+    time.sleep(seconds)
+    httpx.post(f"{PROVIDER}/export-end", json={"ref": ref}).raise_for_status()
+
+
+EXPORTS = [
+    landed.job(name="export", atomic=False)(export),
+    landed.job(name="export_once", atomic=False, retries=0)(export),
+]
+
+
+@app.post("/export")
+async def post_export(number: int, ref: str, seconds: int) -> None:
+    async with sessions.begin() as db:
+        await EXPORTS[number % 2].later(db, ref, seconds)
 
 
 @landed.on_incident

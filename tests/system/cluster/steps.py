@@ -9,13 +9,15 @@ from contextlib import ExitStack, contextmanager, suppress
 from functools import partial
 from typing import Literal, NamedTuple
 
-from tests.system.cluster.servers import Cluster, eventually, query
+from tests.system.cluster.servers import HTTP, Cluster, eventually, query
 from tests.system.cluster.service import Service
 from tests.system.deployment.servers import WITHIN_S, wait_for
 
 Services = list[Service]
 SHORT_S = 45
 """An announcement whose expiry is worth waiting for."""
+EXPORT_S = 130
+"""It outlasts a promotion by more than the minute after which a silent worker loses its tasks."""
 
 
 def for_each(services: Services, action: Callable[[Service], object]) -> None:
@@ -45,6 +47,32 @@ def calls_in_flight(services: Services) -> Iterator[None]:
         service.provider.may_respond.set()
 
 
+@contextmanager
+def long_tasks(cluster: Cluster, services: Services) -> Iterator[None]:
+    """Run tasks with ``atomic=False`` across the block. Each must start once, and be recorded as done."""
+    since = time.monotonic()
+    refs = [f"export-{since:.0f}-{number}" for number in range(4)]
+
+    def list_refs(service: Service, kind: str) -> list[str]:
+        return sorted(call.ref for call in service.provider.list_calls(kind, since=since))
+
+    for service in services:
+        for number, ref in enumerate(refs):
+            query_string = {"number": number, "ref": ref, "seconds": EXPORT_S}
+            HTTP.post(f"{service.clients.urls[0]}/export", params=query_string).raise_for_status()
+    wait_for("the exports", lambda: all(list_refs(one, "export-start") == refs for one in services))
+    cluster.wait_until_healthy()
+    yield
+    assert cluster.promoted_at + 65 < since + EXPORT_S, (
+        "the exports end too soon to show a takeover"
+    )
+    unfinished = "SELECT 1 FROM landed.landed_tasks WHERE function LIKE 'export%%'"
+    for service in services:
+        wait_for("their end", lambda service=service: not service.query(unfinished))
+        for kind in ("export-start", "export-end"):
+            assert list_refs(service, kind) == refs, f"{service.name}: {list_refs(service, kind)}"
+
+
 def switch_over(cluster: Cluster, services: Services, within_s: int = 120) -> None:
     with announced(services, within_s):
         for_each(services, Service.wait_for_requests)  # their effects wait during the promotion
@@ -57,7 +85,7 @@ def switch_back(cluster: Cluster, services: Services, within_s: int = 120) -> No
 
 
 def switch_over_during_calls(cluster: Cluster, services: Services) -> None:
-    with calls_in_flight(services), announced(services, 120):
+    with long_tasks(cluster, services), calls_in_flight(services), announced(services, 120):
         cluster.switch_over()
 
 
@@ -98,11 +126,12 @@ def crash_with_synchronous_standby(cluster: Cluster, services: Services) -> None
     cluster.set_synchronous(is_on=True)
     for_each(services, partial(redeploy, is_lossless=True))
     primary = cluster.primary
-    with calls_in_flight(services):
-        primary.kill()
-    eventually("readiness to fail", lambda: all(one.probe("readyz") == {503} for one in services))
-    assert all(service.probe("healthz") == {200} for service in services)
-    cluster.recover_from(primary)
+    with long_tasks(cluster, services):
+        with calls_in_flight(services):
+            primary.kill()
+        eventually("a failed probe", lambda: all(one.probe("readyz") == {503} for one in services))
+        assert all(service.probe("healthz") == {200} for service in services)
+        cluster.recover_from(primary)
     for_each(services, Service.wait_for_requests)
     for_each(services, finish_work)
     cluster.set_synchronous(is_on=False)
