@@ -9,6 +9,7 @@ from sqlalchemy.orm import Session
 
 from landed.testing import crash_test, harness, harness_sync
 from tests.support.databases import on_sqlite
+from tests.support.pages import Page
 from tests.support.sample_app import SampleApp
 
 pytestmark = on_sqlite
@@ -79,3 +80,16 @@ async def test_a_crash_test_fails(app_db):
 
     with pytest.raises(AssertionError, match=DISCARDED):
         await crash_test(lambda _: app, scenario, lambda _: None)
+
+
+async def test_the_fixture_of_the_celery_guide_fails(app_db, caplog):
+    page = Page("docs/guides/from-celery.md")
+    page.placeholders["@pytest.fixture(autouse=True)"] = ""
+    page.run_sync("def no_lost_jobs")
+    next(fixture := page["no_lost_jobs"](caplog))
+    app, job = create(app_db)
+    async with app:
+        with app.sessions() as db:
+            enqueue_after_the_commit(db, job)
+    with pytest.raises(AssertionError):
+        next(fixture)
