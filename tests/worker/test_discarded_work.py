@@ -2,11 +2,18 @@
 
 from __future__ import annotations
 
+import inspect
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
 from typing import Any
 
+import flask
 import pytest
+from flask_sqlalchemy import SQLAlchemy
 from sqlalchemy.orm import Session
 
+from landed import Landed
+from landed.flask import init_app
 from landed.testing import crash_test, harness, harness_sync
 from tests.support.databases import on_sqlite
 from tests.support.pages import Page
@@ -69,6 +76,53 @@ async def test_the_async_harness_fails(app_db):
     async with app.sessions.kw["bind"].begin() as conn:
         with pytest.raises(AssertionError, match=DISCARDED):
             await run_test(conn)
+
+
+@pytest.mark.parametrize("end", ["block", "finally"])
+async def test_an_exception_discards_work_of_an_async_session_on_purpose(app_db, end, caplog):
+    app, job = create(app_db, "sqlite+aiosqlite")
+
+    async def refuse() -> None:
+        db = app.sessions()
+        async with db if end == "block" else aclosing_session(db):
+            await job.later(db)
+            assert inspect.iscoroutinefunction(db.close)  # as a background task needs it
+            raise KeyError
+
+    async with app.sessions.kw["bind"].begin() as conn, harness(app.landed, conn):
+        with pytest.raises(KeyError):
+            await refuse()
+    assert "discarded" not in caplog.text
+
+
+@asynccontextmanager
+async def aclosing_session(db: Any) -> AsyncIterator[None]:
+    try:
+        yield
+    finally:
+        await db.close()
+
+
+@pytest.mark.real_loop
+@pytest.mark.parametrize("status", [200, 409])
+def test_a_flask_view_that_aborts_discards_its_work_on_purpose(app_db, status, caplog):
+    app, db = flask.Flask("shop"), SQLAlchemy()
+    app.config["SQLALCHEMY_DATABASE_URI"] = app_db.url
+    landed = Landed("tests", db)
+    job = landed.job(name="send_link", atomic=False)(lambda: None)
+
+    @app.post("/")
+    def view() -> str:
+        job.later(db.session)
+        return "sent" if status == 200 else flask.abort(status)
+
+    db.init_app(app)
+    init_app(landed, app)
+    assert app.test_client().post("/").status_code == status
+    landed.close_sync()
+    with app.app_context():
+        db.engine.dispose()
+    assert ("discarded" in caplog.text) == (status == 200)
 
 
 async def test_a_crash_test_fails(app_db):

@@ -7,6 +7,7 @@ import logging
 import re
 import sys
 from collections.abc import Awaitable, Callable, Generator
+from functools import partial
 from itertools import takewhile
 from typing import Any, Final, Self, TypeVar
 
@@ -74,6 +75,12 @@ class UncommittedCalls:
         self._is_listening = False
 
     @classmethod
+    def forget(cls, session: Session) -> None:
+        """Forget a session's calls so far, because the application has abandoned their transaction."""
+        if _UNCOMMITTED in session.info:
+            cls.of(session).calls = {}
+
+    @classmethod
     def of(cls, session: Session) -> Self:
         """Return the instance that belongs to a session."""
         if _UNCOMMITTED not in session.info:
@@ -139,6 +146,19 @@ class UncommittedCalls:
     __del__ = _report  # the session was never closed
 
 
+class _ObservedClose(partial[Awaitable[None]]):
+    """The ``close`` of an ``AsyncSession``, which keeps an exception from looking like a forgotten commit.
+
+    That session closes in a greenlet or in another task, where ``_report`` cannot see the caller's exception.
+    As a ``partial``, this still counts as a coroutine function.
+    """
+
+    def __call__(self, /, *args: Any, **kwargs: Any) -> Awaitable[None]:
+        if sys.exception() is not None:
+            UncommittedCalls.forget(self.args[0].sync_session)
+        return super().__call__(*args, **kwargs)
+
+
 def _is_joined(session: Session) -> bool:
     """Return whether the session may have joined a connection's transaction, which outlives ``close()``."""
     can_outlive = session.join_transaction_mode in ("conditional_savepoint", "rollback_only")
@@ -168,6 +188,8 @@ def run_in_sync_session(
         calls = UncommittedCalls.of(session)
         calls.on_discarded = on_discarded
         work = calls.track(session, work)
+        if session is not db and "close" not in vars(db):
+            vars(db)["close"] = _ObservedClose(type(db).close, db)
     return work(db) if session is db else DeferredEnqueue(db, work)
 
 
