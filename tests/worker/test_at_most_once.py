@@ -145,7 +145,7 @@ def test_a_schedules_next_success_closes_the_incident_unless_each_tick_matters(
         await service.interrupt(interruption)
         (incident,) = await fleet.incidents()
         assert len(service.calls) == 1
-        assert ("its next success closes" in incident["error"]["text"]) == (not run_missed)
+        assert ("Its next success discards" in incident["error"]["text"]) == (not run_missed)
         await asyncio.sleep(120)
         assert (len(service.calls), len(await fleet.incidents())) == (2, run_missed)
 

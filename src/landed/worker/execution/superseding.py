@@ -33,6 +33,6 @@ def cancel_superseded(db: AppConnection, ended: Sequence[LoadedTask]) -> None:
     for task in ended:
         if task.superseded_ids and tasks.find_done(db.conn, [task.row.task_id]):
             ids = tasks.lock_parked(db.conn, task.superseded_ids)
-            why = f"the later run {unscoped(task.row.key)} has done the same work"
+            why = f"replaced by the later run {unscoped(task.row.key)}, which has succeeded"
             tasks.cancel(db, ids, why=why)
             incidents.close_subjects(db, ids, note=why)
