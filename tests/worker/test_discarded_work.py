@@ -11,6 +11,7 @@ import flask
 import pytest
 from flask_sqlalchemy import SQLAlchemy
 from sqlalchemy.orm import Session
+from werkzeug.local import LocalProxy
 
 from landed import Landed
 from landed.flask import init_app
@@ -93,6 +94,17 @@ async def test_an_exception_discards_work_of_an_async_session_on_purpose(app_db,
         with pytest.raises(KeyError):
             await refuse()
     assert "discarded" not in caplog.text
+
+
+async def test_a_commit_that_is_forgotten_in_an_exception_handler_is_reported(app_db, caplog):
+    app, job = create(app_db, "sqlite+aiosqlite")
+    async with app:
+        try:
+            raise TimeoutError  # noqa: TRY301
+        except TimeoutError:
+            async with app.sessions() as db:
+                await job.later(LocalProxy(lambda: db))
+    assert "discarded" in caplog.text
 
 
 @asynccontextmanager

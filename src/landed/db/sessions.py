@@ -12,7 +12,7 @@ from itertools import takewhile
 from typing import Any, Final, Self, TypeVar
 
 from sqlalchemy import Connection, Engine, delete, event, table
-from sqlalchemy.ext.asyncio import AsyncSession, async_scoped_session
+from sqlalchemy.ext.asyncio import AsyncSession, async_scoped_session, async_session
 from sqlalchemy.orm import Session, SessionTransaction, scoped_session
 
 from landed.db.commit_guard import STATEMENT_START
@@ -73,12 +73,11 @@ class UncommittedCalls:
         self.on_discarded: Callable[[str], None] | None = None
         """Also receives that error."""
         self._is_listening = False
+        self._earlier_exception_id = 0
 
-    @classmethod
-    def forget(cls, session: Session) -> None:
-        """Forget a session's calls so far, because the application has abandoned their transaction."""
-        if _UNCOMMITTED in session.info:
-            cls.of(session).calls = {}
+    def has_raised(self) -> bool:
+        """Return whether the caller is handling an exception that was raised after the latest call."""
+        return sys.exception() is not None and id(sys.exception()) != self._earlier_exception_id
 
     @classmethod
     def of(cls, session: Session) -> Self:
@@ -95,6 +94,7 @@ class UncommittedCalls:
             event.listen(session, "after_commit", self._on_commit)
             event.listen(session, "after_rollback", self._on_rollback)
             event.listen(session, "after_transaction_end", self._on_end)
+        self._earlier_exception_id = id(sys.exception())
         frame = inspect.currentframe()
         call_id = object()
         assert frame is not None
@@ -133,7 +133,7 @@ class UncommittedCalls:
     def _report(self) -> None:
         lines = dict.fromkeys(line for _, line in self.calls.values())
         self.calls = {}
-        if lines and sys.exception() is None:
+        if lines and not self.has_raised():
             error = (
                 f"The job, effect or message from {', '.join(lines)} was discarded, because its session "
                 "ended without a commit. Call db.commit() after that line. To discard it on purpose, call "
@@ -154,8 +154,11 @@ class _ObservedClose(partial[Awaitable[None]]):
     """
 
     def __call__(self, /, *args: Any, **kwargs: Any) -> Awaitable[None]:
-        if sys.exception() is not None:
-            UncommittedCalls.forget(self.args[0].sync_session)
+        [db] = self.args
+        if vars(db).get("close") is self:
+            del db.close  # a reference cycle
+        if (uncommitted := UncommittedCalls.of(db.sync_session)).has_raised():
+            uncommitted.calls.clear()
         return super().__call__(*args, **kwargs)
 
 
@@ -188,8 +191,9 @@ def run_in_sync_session(
         calls = UncommittedCalls.of(session)
         calls.on_discarded = on_discarded
         work = calls.track(session, work)
-        if session is not db and "close" not in vars(db):
-            vars(db)["close"] = _ObservedClose(type(db).close, db)
+        owner = None if session is db else async_session(session)  # db may be a proxy
+        if owner is not None and "close" not in vars(owner):
+            vars(owner)["close"] = _ObservedClose(type(owner).close, owner)
     return work(db) if session is db else DeferredEnqueue(db, work)
 
 
