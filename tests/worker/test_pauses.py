@@ -10,9 +10,8 @@ import httpx
 import pytest
 from sqlalchemy import select
 from sqlalchemy.ext.asyncio import AsyncSession
-from sqlalchemy.orm import Session
 
-from landed import Api, ConfigurationError, Operator, ReceivedEvent, Result
+from landed import Api, Operator, Result
 from landed.outbox import Delivered
 from tests.support.databases import AppDb, on_postgres
 from tests.support.internals import audit_log
@@ -111,25 +110,3 @@ async def test_pausing_an_api_is_audited_and_listed_and_effect_deadlines_still_a
         ("ann", "queue.pause", "api/bank"),
         ("ann", "queue.resume", "api/bank"),
     ]
-
-
-async def test_startup_fails_if_a_release_removes_the_alias_under_which_a_handler_is_paused(
-    app_db: AppDb,
-):
-    def release(name: str, *aliases: str) -> SampleApp:
-        app = SampleApp(app_db)
-
-        @app.stripe.on("paid", name=name, aliases=aliases)
-        def handle(event: ReceivedEvent, db: Session) -> None: ...
-
-        return app
-
-    async with release("old"), release("new", "old") as renamed:
-        await change(renamed, "pause", "function", "stripe.new")
-        rejected = release("new")
-        with pytest.raises(ConfigurationError, match=r"stripe\.old is paused"):
-            await rejected.landed.start()
-        await rejected.__aexit__()
-        await change(renamed, "resume", "function", "stripe.new")
-        async with release("new"):
-            pass

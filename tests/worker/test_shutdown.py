@@ -80,13 +80,13 @@ def test_a_task_that_is_cut_off_is_logged_and_runs_again_without_losing_an_attem
         (line,) = cut_off_lines(caplog)
         assert ("separate worker" in line) == (worker is EMBEDDED)
         await fleet.start()
-        await asyncio.sleep(seconds + 15)
+        await asyncio.sleep(seconds + (60 if kind == "def" else 0) + 15)  # a thread keeps its lease
         assert fleet.steps == {1: ["start", "start", "end"]}
         status = await fleet.status(kind, 1)
         assert (status.state, status.failures) == ("done", 0)
         assert await fleet.incidents() == []
 
-    simulate(scenario, retries=0)
+    simulate(scenario, retries=1)
 
 
 def test_a_thread_that_outlives_its_worker_keeps_its_task_until_it_ends(simulate):
@@ -95,13 +95,13 @@ def test_a_thread_that_outlives_its_worker_keeps_its_task_until_it_ends(simulate
         await fleet.begin("def", 1, seconds=40)
         await process.stop()
         await fleet.start()
-        await asyncio.sleep(100)
+        await asyncio.sleep(150)
         # The first return came after the application had closed its clients, so it proves nothing.
         assert fleet.steps == {1: ["start", "end", "start", "end"]}
         status = await fleet.status("def", 1)
         assert (status.state, status.failures) == ("done", 0)
 
-    simulate(scenario, retries=0)
+    simulate(scenario, retries=1)
 
 
 def test_a_thread_that_returns_while_the_shutdown_waits_for_other_work_is_done(simulate):

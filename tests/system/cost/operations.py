@@ -86,7 +86,7 @@ COMMANDS = {
     "projection rebuild balances --yes": "Rebuilt",
     "projection remove balances --yes --database {database}": "Removed",
     "log list {log}": "/",
-    "log read {log} {short_aggregate}": "shop",
+    "log read {log} {short_aggregate}": "+00:00",
     "erase {tenant}order/77 --yes {why}": "rased",
     "erase {tenant}account/7 --aggregate --yes {why}": "rased",
     "erase --caller bob --yes {why}": "No stored response",
