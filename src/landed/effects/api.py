@@ -403,7 +403,7 @@ def summarize_error(error: BaseException) -> str:
 
 def add_location(text: str, location: str | None) -> str:
     """Return an error's text, followed by its location if that is known."""
-    return f"{text}, at {location}" if location else text
+    return f"{text.removesuffix('.')}, at {location}" if location else text
 
 
 def locate_error(error: BaseException) -> str | None:
