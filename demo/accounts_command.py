@@ -112,6 +112,13 @@ def accounts(
         Path | None,
         typer.Option("--names", metavar="FILE", help='Account names, JSON: {"uuid": "name"}'),
     ] = None,
+    inject_faults: Annotated[
+        bool,
+        typer.Option(
+            "--inject-faults",
+            help="For the demo's page: obey the header Demo-Log-Fault, and print each write attempt.",
+        ),
+    ] = False,
     verbose: Annotated[bool, typer.Option("--verbose", help="Log more.")] = False,
 ) -> None:
     """Serve accounts over HTTP, as one of any number of equal replicas, until SIGTERM or Ctrl-C.
@@ -126,6 +133,8 @@ def accounts(
             f"{listen} is reachable from other machines. Pass --caller-header with the "
             "header that your authenticating proxy sets, or pass --trust-network."
         )
+    if inject_faults and not log.startswith("sqlite:"):
+        raise ConfigurationError("--inject-faults needs a log in SQLite.")
     shared = _shared_database(projection)
     from demo.accounts.settings import Settings
     from landed.log import RetryPolicy, ServiceIdentity
@@ -147,7 +156,7 @@ def accounts(
     )
     logging.basicConfig(format="%(asctime)s %(message)s", level="INFO" if verbose else "WARNING")
     with listen_on(host, port) as listening:
-        asyncio.run(_serve(log, settings, listening))
+        asyncio.run(_serve(log, settings, listening, has_faults=inject_faults))
 
 
 def _shared_database(projection: str) -> str | None:
@@ -162,16 +171,24 @@ def _shared_database(projection: str) -> str | None:
     return projection
 
 
-async def _serve(log: str, settings: Settings, listening: socket.socket) -> None:
+async def _serve(
+    log: str, settings: Settings, listening: socket.socket, *, has_faults: bool
+) -> None:
     import uvicorn
 
     from demo.accounts import AccountService
+    from demo.faults import FaultyLog, trace_requests
     from demo.serving import Server, require_direct_host
+    from landed.log import connect
 
-    service = AccountService(log, settings)
+    async def connect_with_faults() -> FaultyLog:
+        return FaultyLog(await connect(log))
+
+    service = AccountService(connect_with_faults if has_faults else log, settings)
+    app = trace_requests(service.app, settings.replica) if has_faults else service.app
     is_open = _is_loopback(listening.getsockname()[0]) and settings.caller_header is None
     config = uvicorn.Config(
-        require_direct_host(service.app) if is_open else service.app,
+        require_direct_host(app) if is_open else app,
         lifespan="off",  # so that an error at startup reaches the command
         http="h11",  # httptools does not limit the size of headers
         log_config=None,

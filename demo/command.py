@@ -12,7 +12,8 @@ from typing import Annotated
 
 import typer
 
-from demo.run import HOST, prepare, run_demo
+from demo.http import HOST
+from demo.run import prepare, run_demo
 from landed import ConfigurationError
 
 FOLDER = Path(".landed-demo")
@@ -34,8 +35,8 @@ def demo(
 ) -> None:
     """Serve an interactive demo of lost responses and safe retries.
 
-    It runs a service with and without Landed, a shop, banks that drop responses, and two replicas
-    that share an event log.
+    It runs a service with and without Landed, a sender of webhooks, banks that drop responses, and
+    two replicas that share an event log.
 
     Data is stored in ./.landed-demo between runs. Stop the demo with Ctrl-C or SIGTERM.
 

@@ -11,6 +11,7 @@ from typing import Final, NamedTuple
 
 from landed import ConfigurationError
 
+HOST: Final = "127.0.0.1"
 MISDIRECTED: Final = (
     "This server has no authentication, so it only accepts requests to its IP address or localhost."
 )

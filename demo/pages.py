@@ -11,6 +11,7 @@ from demo.http import RequestHead, build_response, problem_response
 PAGES: Final = {
     "/": "accounts.html",
     "/payments": "payments.html",
+    "/webhooks": "webhooks.html",
     "/phones": "phones.html",
     "/fleet": "fleet.html",
 }

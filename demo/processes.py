@@ -56,6 +56,7 @@ class Child:
             was assigned, so that the address stays the same.
         ready: The prefix of the line that the child prints, with its address, when it is ready.
         environment: Additional environment variables.
+        on_line: Receives each line that the child prints once it is ready.
     """
 
     def __init__(
@@ -66,6 +67,7 @@ class Child:
         ready: str,
         folder: Path,
         environment: Mapping[str, str] | None = None,
+        on_line: Callable[[str], None] = lambda _line: None,
     ) -> None:
         self.name = name
         self.state = State.DOWN
@@ -73,6 +75,7 @@ class Child:
         self.restarts = 0
         self._command = command
         self._ready = ready
+        self._on_line = on_line
         # The demo is not installed, so children must find it from any working directory.
         self._environment = {"PYTHONPATH": str(Path(__file__).parents[1]), **(environment or {})}
         self._error_file = folder / f"{name}.log"
@@ -171,8 +174,8 @@ class Child:
         while True:
             assert self._process is not None
             assert self._process.stdout is not None
-            async for _line in self._process.stdout:
-                pass  # drain the output, so that the child never blocks on it
+            async for line in self._process.stdout:
+                self._on_line(line.decode(errors="replace"))
             code = await self._process.wait()
             self.state = State.DOWN
             logger.info("%s exited with code %d", self.name, code)

@@ -1,4 +1,4 @@
-"""The demo application: deposits, card charges and an offline list.
+"""The demo application: deposits, card charges, webhooks and an offline list.
 
 It uses only Landed's public API, so you can copy from it.
 """
@@ -13,20 +13,36 @@ from typing import Annotated, Any, Final
 import httpx
 from fastapi import Depends, FastAPI, Header
 from pydantic import BaseModel, Field
-from sqlalchemy import create_engine, update
+from sqlalchemy import create_engine, select
+from sqlalchemy.dialects.sqlite import insert
 from sqlalchemy.event import listen
 from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column, sessionmaker
 
-from landed import Api, Key, Landed, Operator, ReceivedEvent, Result
+from landed import (
+    Api,
+    Found,
+    Key,
+    Landed,
+    NotFound,
+    Operator,
+    PayloadMismatchError,
+    ReceivedEvent,
+    Result,
+)
 from landed.aggregates import Event, Store, Value
+from landed.effects import Contract, Fence
 from landed.fastapi import install
 from landed.providers import Svix
 
-SECRET: Final = "not a secret, because the demo listens only on loopback"  # noqa: S105
-BANK: Final = os.environ.get("LANDED_DEMO_BANK", "http://127.0.0.1:8300/bank")
+SECRET: Final = os.environ.get("LANDED_DEMO_SECRET", "the demo listens only on loopback")
+DEMO: Final = os.environ.get("LANDED_DEMO_URL", "http://127.0.0.1:8300")
+"""The process that plays the banks and the other recipients."""
+HAS_WORKER: Final = os.environ.get("LANDED_DEMO_WORKER") != "0"
 HOST: Final = "127.0.0.1"
 CENTS: Final = 4900
 """The price of every order."""
+FIRST_CENTS: Final = 10_000
+"""The balance of a new account."""
 
 DATABASE: Final = os.environ.get("LANDED_DEMO_DATABASE", "sqlite:///shop.sqlite")
 
@@ -41,11 +57,11 @@ class Base(DeclarativeBase):
 
 
 class Account(Base):
-    """A balance. Each of the two services has one row."""
+    """A balance. Each visitor has one for each of the two services."""
 
     __tablename__ = "accounts"
     name: Mapped[str] = mapped_column(primary_key=True)
-    cents: Mapped[int] = mapped_column(default=10_000)
+    cents: Mapped[int]
 
 
 class Order(Base):
@@ -55,6 +71,15 @@ class Order(Base):
     id: Mapped[int] = mapped_column(primary_key=True)
     bank: Mapped[str]
     state: Mapped[str] = mapped_column(default="new")
+
+
+class Note(Base):
+    """What has become of something that a webhook asked for."""
+
+    __tablename__ = "notes"
+    id: Mapped[int] = mapped_column(primary_key=True)
+    sale: Mapped[int] = mapped_column(index=True)
+    state: Mapped[str]
 
 
 def session() -> Iterator[Session]:
@@ -73,6 +98,7 @@ IdempotencyKey = Annotated[Key, landed.idempotency_key()]
 class Deposit(BaseModel):
     """The body of a deposit request."""
 
+    account: str = Field(max_length=100)
     cents: int = Field(ge=1, le=1_000_000)
 
 
@@ -84,41 +110,40 @@ class Balance(BaseModel):
 
 def add_to_balance(db: Session, name: str, cents: int) -> Balance:
     """Add to an account and return its balance. Both services use this."""
-    added = update(Account).where(Account.name == name).values(cents=Account.cents + cents)
+    opened = insert(Account).values(name=name, cents=FIRST_CENTS + cents)
+    added = opened.on_conflict_do_update(["name"], set_={"cents": Account.cents + cents})
     return Balance(balance=db.execute(added.returning(Account.cents)).scalar_one())
 
 
 @asynccontextmanager
 async def lifespan(_app: FastAPI) -> AsyncIterator[None]:
-    """Create the tables and the accounts."""
+    """Create the tables."""
     Base.metadata.create_all(engine)
-    with sessions.begin() as db:
-        for name in ("plain", "landed"):
-            db.merge(Account(name=name))
     yield
 
 
 app = FastAPI(title="Landed demo", lifespan=lifespan)
-install(landed, app, auth=lambda _request: Operator("you"))
+install(landed, app, auth=lambda _request: Operator("you"), worker=HAS_WORKER)
 
 
 @app.post("/plain/deposits")
 def plain_deposit(new: Deposit, db: Db) -> Balance:
     """Deposit without idempotency, so a retry deposits again."""
     with db.begin():
-        return add_to_balance(db, "plain", new.cents)
+        return add_to_balance(db, new.account, new.cents)
 
 
 @app.post("/deposits")
 def deposit(new: Deposit, key: IdempotencyKey, db: Db) -> Balance:
     """Deposit once per idempotency key."""
-    return landed.run_sync(add_to_balance, key, db, "landed", new.cents)
+    return landed.run_sync(add_to_balance, key, db, new.account, new.cents)
 
 
-@app.get("/balances")
-def balances(db: Db) -> dict[str, int]:
-    """Return both balances, in cents."""
-    return {account.name: account.cents for account in db.query(Account)}
+@app.get("/balances/{name}")
+def read_balance(name: str, db: Db) -> Balance:
+    """Return an account's balance."""
+    account = db.get(Account, name)
+    return Balance(balance=FIRST_CENTS if account is None else account.cents)
 
 
 # --- How often was the card charged? --------------------------------------------------------------
@@ -135,8 +160,9 @@ class Shop(Svix):
 
 
 shop = landed.webhooks(Shop(SECRET))
-acme = Api("Acme Bank", f"{BANK}/acme", idempotency_ttl=timedelta(days=1))
-old = Api("Old Bank", f"{BANK}/old")
+acme = Api("Acme Bank", f"{DEMO}/bank/acme", idempotency_ttl=timedelta(days=1))
+union = Api("Union Bank", f"{DEMO}/bank/union")
+old = Api("Old Bank", f"{DEMO}/bank/old")
 
 
 @shop.on("order.paid")
@@ -144,7 +170,7 @@ def paid(event: ReceivedEvent[Any], db: Session) -> None:
     """Mark the order as paid and enqueue the charge, in one transaction."""
     order = db.get_one(Order, event.object["order"])
     order.state = "paid"
-    effect = collect if order.bank == "acme" else charge
+    effect = {"acme": collect, "union": debit}.get(order.bank, charge)
     effect.later(db, order.id, cents=CENTS)
 
 
@@ -154,13 +180,27 @@ async def collect(api: Any, order: int, cents: int) -> None:
     await api.post("/charges", json={"order": order, "cents": cents})
 
 
+@landed.effect(union, key="{order}")
+async def debit(api: Any, order: int, cents: int) -> None:
+    """Charge at a bank that has no idempotency keys, but lists its charges."""
+    await api.post("/charges", json={"order": order, "cents": cents})
+
+
+@debit.lookup(final_after=timedelta(seconds=5))  # this bank executes a request at once, or never
+async def find_debit(api: Any, order: int, cents: int) -> Found | NotFound:
+    """Ask the bank whether it has charged the card."""
+    response = await api.get("/charges", params={"order": order})
+    return Found({"cents": cents}) if response.raise_for_status().json() else NotFound()
+
+
 @landed.effect(old, key="{order}")
 async def charge(api: Any, order: int, cents: int) -> None:
-    """Charge at a bank without idempotency keys."""
+    """Charge at a bank that has neither."""
     await api.post("/charges", json={"order": order, "cents": cents})
 
 
 @collect.done
+@debit.done
 @charge.done
 def charged(result: Result, db: Session) -> None:
     """Store the charge's final result on the order."""
@@ -196,6 +236,12 @@ def place(new: NewOrder, key: IdempotencyKey, db: Db) -> PlacedOrder:
     return landed.run_sync(create_order, key, db, new.bank)
 
 
+@app.get("/orders/{order}")
+def read_order(order: int, db: Db) -> dict[str, str | None]:
+    """Return an order's state."""
+    return {"state": db.scalar(select(Order.state).filter_by(id=order))}
+
+
 @app.post("/orders/{order}/paid")
 async def pay(order: int) -> dict[str, int]:
     """Simulate the provider by sending a signed webhook for the payment."""
@@ -206,6 +252,91 @@ async def pay(order: int) -> dict[str, int]:
         response = await client.post("/landed/shop", headers=headers, content=body)
     response.raise_for_status()
     return {"order": order}
+
+
+# --- Webhooks that repeat, arrive late or cannot be read ------------------------------------------
+
+
+class Sale(BaseModel):
+    """The data of ``sale.paid``."""
+
+    sale: int
+
+
+class Bill(Sale):
+    """The data of ``sale.billed``."""
+
+    cents: int
+
+
+class Address(Sale):
+    """The data of ``sale.address_changed``. The marketplace numbers the revisions."""
+
+    revision: int
+    city: str
+
+
+marketplace = landed.webhooks(
+    Svix(SECRET, name="marketplace", subject="sale/{sale}"), owner="the sales team"
+)
+warehouse = Api("Warehouse", f"{DEMO}/recipients/warehouse")
+billing = Api("Billing", f"{DEMO}/recipients/billing")
+carrier = Api("Carrier", f"{DEMO}/recipients/carrier", contract=Contract(fence=Fence()))
+
+
+@marketplace.on("sale.paid")
+def sale_paid(event: ReceivedEvent[Sale], db: Session) -> None:
+    """Enqueue the shipment."""
+    ship.later(db, event.data.sale)
+
+
+@marketplace.on("sale.billed")
+def sale_billed(event: ReceivedEvent[Bill], db: Session) -> None:
+    """Enqueue the charge, unless the sale was already billed with another amount."""
+    try:
+        bill.later(db, event.data.sale, event.data.cents)
+    except PayloadMismatchError:  # without this, an operator gets an incident
+        db.add(Note(sale=event.data.sale, state="refused"))
+
+
+@marketplace.on("sale.address_changed")
+def address_changed(event: ReceivedEvent[Address], db: Session) -> None:
+    """Pass the address on, with its revision as the version for the carrier's fence."""
+    set_address.later(db, event.data.sale, event.data.revision, event.data.city)
+
+
+@landed.effect(warehouse, key="{sale}")
+async def ship(api: Any, sale: int) -> None:
+    """Ship a sale. The warehouse ships again for each request."""
+    await api.post(f"/{sale}", json={})
+
+
+@landed.effect(billing, key="{sale}")
+async def bill(api: Any, sale: int, cents: int) -> None:
+    """Charge for a sale. The recipient charges again for each request."""
+    await api.post(f"/{sale}", json={"cents": cents})
+
+
+@landed.effect(
+    carrier, key="{sale}/{revision}", order_by="{sale}", version="{revision}", on_unknown="retry"
+)
+async def set_address(api: Any, sale: int, revision: int, city: str) -> None:
+    """Change the address. Landed adds the header ``Landed-Fence``."""
+    await api.put(f"/{sale}", json={"revision": revision, "city": city})
+
+
+@ship.done
+@bill.done
+@set_address.done
+def note_result(result: Result, db: Session) -> None:
+    """Store how an effect has ended, such as ``confirmed`` or ``fenced``."""
+    db.add(Note(sale=result.arguments["sale"], state=result.state))
+
+
+@app.get("/sales/{sale}/notes")
+def read_notes(sale: int, db: Db) -> list[str]:
+    """Return the states in a sale's notes, oldest first."""
+    return list(db.scalars(select(Note.state).filter_by(sale=sale).order_by(Note.id)))
 
 
 # --- Two phones, one list, no network -------------------------------------------------------------

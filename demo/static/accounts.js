@@ -1,9 +1,10 @@
 // Sends one deposit to two real services and drops the response. Without Landed, the retry deposits again.
 
-import { $, button, get, h, newKey, pause } from "./parts.js";
-import { drawSteps } from "./trip.js";
+import { $, get, h, newKey, pause } from "./parts.js";
+import { drawSteps, scenarioButton } from "./trip.js";
 
 const PATHS = { plain: "plain/deposits", landed: "deposits" };
+const ACCOUNTS = { plain: newKey(), landed: newKey() }; // new ones, so that no other tab changes them
 const CENTS = 1000;
 const SENT = { text: "Deposit 10.00" };
 const money = (cents) => (cents / 100).toLocaleString("en", { minimumFractionDigits: 2 });
@@ -14,7 +15,7 @@ async function send(kind, key, { cents = CENTS, lose = false } = {}) {
   try {
     const response = await fetch(PATHS[kind], {
       method: "POST", headers: { "Content-Type": "application/json", "Idempotency-Key": key, ...(lose && { "Demo-Lose-Response": "1" }) },
-      body: JSON.stringify({ cents }), signal: AbortSignal.timeout(20_000),
+      body: JSON.stringify({ account: ACCOUNTS[kind], cents }), signal: AbortSignal.timeout(20_000),
     });
     const isFinal = response.status < 500 && response.status !== 409; // 409: the first request is still in progress
     return isFinal ? { status: response.status, ...(await response.json()) } : null;
@@ -24,7 +25,7 @@ async function send(kind, key, { cents = CENTS, lose = false } = {}) {
 /** Retries with the same key until there is a final response. */
 async function retry(kind, key, options) {
   for (let attempt = 1; attempt <= 30; attempt += 1) {
-    const response = await send(kind, key, attempt === 1 ? options : {});
+    const response = await send(kind, key, attempt === 1 ? options : { ...options, lose: false });
     if (response) return response;
     await pause(300);
   }
@@ -32,8 +33,11 @@ async function retry(kind, key, options) {
 }
 
 async function showBalances() {
-  const balances = await get("balances");
-  for (const kind of Object.keys(PATHS)) side(kind).amount.textContent = money(balances[kind]);
+  const balances = {};
+  for (const [kind, account] of Object.entries(ACCOUNTS)) {
+    balances[kind] = (await get(`balances/${account}`, 30_000)).balance;
+    side(kind).amount.textContent = money(balances[kind]);
+  }
   return balances;
 }
 
@@ -102,9 +106,9 @@ const twenty = (detail, meanwhile, loses) => both(async (kind, list) => {
 const loseHalf = () => twenty("half of the responses are lost", () => {}, (number) => number % 2 === 0);
 const kill = () => twenty("the service is killed", () => fetch("demo/kill", { method: "POST", headers: { "Content-Type": "application/json" }, body: '{"name": "shop"}' }), () => false);
 
-$("toolbar").append(button("Deposit 10.00, and lose the response", loseResponse, { kind: "main large", isLong: true }));
+$("toolbar").append(scenarioButton("Deposit 10.00, and lose the response", loseResponse, "main large"));
 $("more").append(...[
   ["Send it 20 times at once", atOnce], ["Use the same key for another amount", otherAmount],
   ["Lose half of 20 responses", loseHalf], ["Kill the service meanwhile", kill],
-].map(([label, work]) => button(label, work, { isLong: true })));
+].map(([label, work]) => scenarioButton(label, work)));
 showBalances().catch(() => {}); // the service may still be starting

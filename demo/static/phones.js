@@ -46,7 +46,7 @@ async function phone(user, first) {
   };
   $("log").before(h("section", { class: "side", "aria-label": `${user}'s phone` },
     h("header", {}, h("h2", {}, h("b", {}, `${user}'s phone`)), network),
-    h("form", { class: "ask", submit: add }, what, h("button", { class: "main" }, "Add")),
+    h("form", { class: "prompt", submit: add }, what, h("button", { class: "main" }, "Add")),
     list, state));
 
   let [items, isReachable, shown] = [{}, true, ""];

@@ -1,0 +1,165 @@
+"""Faults between a replica and its log, and a trace of each request's way through the write loop.
+
+The log runs inside the replica, so no network could lose its responses. ``FaultyLog`` plays that network.
+"""
+
+from __future__ import annotations
+
+import json
+import time
+from contextvars import ContextVar
+from dataclasses import dataclass
+from typing import Any, Final, TypeVar
+from uuid import UUID
+
+from starlette.datastructures import Headers
+from starlette.types import ASGIApp, Message, Receive, Scope, Send
+
+from demo.balancer import LOSE_HEADER
+from demo.traces import TRACE_PREFIX
+from landed import LandedError
+from landed.log import (
+    Log,
+    OutcomeUnknownError,
+    Read,
+    SequenceTakenError,
+    VersionConflictError,
+    Write,
+)
+
+T = TypeVar("T")
+
+FAULT_HEADER: Final = "demo-log-fault"
+"""With ``lose``, the response to the write that commits is lost. With ``delay``, a request's first write
+times out, and reaches the log just before the next one.
+"""
+
+
+@dataclass
+class _Request:
+    """An HTTP request whose idempotency key is a UUID, and so is the id of its events."""
+
+    key: UUID
+    replica: str
+    fault: str | None
+    delayed: Write | None = None
+    has_found_event: bool = False
+
+    def trace(self, step: str, **fields: object) -> None:
+        entry = {
+            "key": str(self.key),
+            "replica": self.replica,
+            "at": time.time(),  # noqa: TID251  # orders the steps of two processes
+            "step": step,
+        }
+        print(TRACE_PREFIX + json.dumps(entry | fields), flush=True)  # noqa: T201
+
+
+_REQUEST: Final[ContextVar[_Request | None]] = ContextVar("request", default=None)
+
+
+def trace_requests(app: ASGIApp, replica: str) -> ASGIApp:
+    """Wrap the service, so that ``FaultyLog`` knows the request for which it is called."""
+
+    async def traced(scope: Scope, receive: Receive, send: Send) -> None:
+        headers = Headers(scope=scope)
+        try:
+            key = UUID(headers.get("idempotency-key", ""))
+        except ValueError:
+            await app(scope, receive, send)
+            return
+        request = _Request(key, replica, headers.get(FAULT_HEADER))
+
+        async def send_traced(message: Message) -> None:
+            if message["type"] == "http.response.start":
+                request.trace(
+                    "response",
+                    status=message["status"],
+                    isReplayed=Headers(scope=message).get("idempotency-replayed") == "true",
+                    isLost=LOSE_HEADER in headers,
+                )
+            await send(message)
+
+        request.trace("request")
+        token = _REQUEST.set(request)
+        try:
+            await app(scope, receive, send_traced)
+        finally:
+            _REQUEST.reset(token)
+
+    return traced
+
+
+class FaultyLog(Log):
+    """A client of a SQLite log that obeys ``FAULT_HEADER``, and traces writes and the reads that find them."""
+
+    def __init__(self, log: Log) -> None:
+        self._log = log
+
+    async def write(self, write: Write, *, timeout_s: float | None = None) -> Any:
+        """Append events, unless the request asks for a fault."""
+        if (request := _REQUEST.get()) is None:
+            return await self._log.write(write, timeout_s=timeout_s)
+        part = write.parts[0]
+        request.trace("write", sequence=part.events[0].client_seq, version=part.expected_version)
+        try:
+            appended = await self._send(request, write, timeout_s)
+        except LandedError as error:
+            request.trace("result", result=_name_result(error))
+            raise
+        request.trace("result", result="committed")
+        return appended
+
+    async def _send(self, request: _Request, write: Write, timeout_s: float | None) -> Any:
+        if request.fault == "delay":
+            request.fault, request.delayed = None, write
+            raise OutcomeUnknownError("timeout")
+        delayed, request.delayed = request.delayed, None
+        if delayed is not None:
+            try:
+                await self._log.write(delayed, timeout_s=timeout_s)
+            except LandedError as error:
+                request.trace("late", result=_name_result(error))
+            else:
+                request.trace("late", result="committed")
+        appended = await self._log.write(write, timeout_s=timeout_s)
+        if request.fault == "lose":
+            request.fault = None
+            raise OutcomeUnknownError("timeout")
+        return appended
+
+    async def read(self, read: Read, *, timeout_s: float | None = None) -> Any:
+        """Return a page of events, and trace the first one that has the request's id."""
+        page = await self._log.read(read, timeout_s=timeout_s)
+        request = _REQUEST.get()
+        for batch in page.batches:
+            event = batch.events[0]
+            if (
+                request is not None
+                and event.event_id == request.key
+                and not request.has_found_event
+            ):
+                request.has_found_event = True
+                request.trace("found", sequence=event.client_seq, version=batch.version)
+        return page
+
+    async def ask(self, request: Any, expected: type[T], timeout_s: float | None, /) -> T:
+        """Forward any other request."""
+        return await self._log.ask(request, expected, timeout_s)
+
+    async def info(self, *, timeout_s: float | None = None) -> Any:
+        """Return the log's identity."""
+        return await self._log.info(timeout_s=timeout_s)
+
+    async def close(self) -> None:
+        """Close the log."""
+        await self._log.close()
+
+
+def _name_result(error: LandedError) -> str:
+    names = {
+        VersionConflictError: "conflict",
+        SequenceTakenError: "taken",
+        OutcomeUnknownError: "unknown",
+    }
+    return names.get(type(error), "failed")
