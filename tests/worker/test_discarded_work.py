@@ -107,6 +107,23 @@ async def test_a_commit_that_is_forgotten_in_an_exception_handler_is_reported(ap
     assert "discarded" in caplog.text
 
 
+async def test_an_exception_after_a_handled_one_discards_work_on_purpose(app_db, caplog):
+    def enqueue_and_fail() -> None:
+        with app.sessions() as db:
+            try:
+                raise TimeoutError  # noqa: TRY301
+            except TimeoutError:
+                job.later(db)
+            raise TimeoutError  # it can get the address of the first one
+
+    app, job = create(app_db)
+    async with app:
+        for _ in range(20):
+            with pytest.raises(TimeoutError):
+                enqueue_and_fail()
+    assert "discarded" not in caplog.text
+
+
 @asynccontextmanager
 async def aclosing_session(db: Any) -> AsyncIterator[None]:
     try:

@@ -73,11 +73,11 @@ class UncommittedCalls:
         self.on_discarded: Callable[[str], None] | None = None
         """Also receives that error."""
         self._is_listening = False
-        self._earlier_exception_id = 0
+        self._earlier_exception: BaseException | None = None
 
     def has_raised(self) -> bool:
         """Return whether the caller is handling an exception that was raised after the latest call."""
-        return sys.exception() is not None and id(sys.exception()) != self._earlier_exception_id
+        return sys.exception() is not None and sys.exception() is not self._earlier_exception
 
     @classmethod
     def of(cls, session: Session) -> Self:
@@ -94,7 +94,7 @@ class UncommittedCalls:
             event.listen(session, "after_commit", self._on_commit)
             event.listen(session, "after_rollback", self._on_rollback)
             event.listen(session, "after_transaction_end", self._on_end)
-        self._earlier_exception_id = id(sys.exception())
+        self._earlier_exception = sys.exception()
         frame = inspect.currentframe()
         call_id = object()
         assert frame is not None
@@ -132,8 +132,10 @@ class UncommittedCalls:
 
     def _report(self) -> None:
         lines = dict.fromkeys(line for _, line in self.calls.values())
+        is_forgotten = lines and not self.has_raised()
         self.calls = {}
-        if lines and not self.has_raised():
+        self._earlier_exception = None  # its traceback may refer to the session
+        if is_forgotten:
             error = (
                 f"The job, effect or message from {', '.join(lines)} was discarded, because its session "
                 "ended without a commit. Call db.commit() after that line. To discard it on purpose, call "
