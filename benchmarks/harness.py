@@ -8,6 +8,7 @@ import os
 import platform
 import re
 import select
+import shutil
 import signal
 import socket
 import subprocess
@@ -79,6 +80,19 @@ class Bench:
     def deploy(self, library: str, **environment: str) -> Deployment:
         """Create an empty database. All processes that use it get these environment variables."""
         return Deployment(self, library, environment)
+
+    def check_out(self, commit: str) -> dict[str, str]:
+        """Extract Landed's source at a commit, and return the environment in which a deployment uses it."""
+        archive = self.folder / f"{commit}.zip"
+        command = ["git", "archive", "--output", str(archive), commit, "src"]
+        if subprocess.run(command, cwd=HERE.parent, check=False).returncode:
+            raise RuntimeError(
+                f"Cannot read commit {commit}. In a shallow clone, run `git fetch --unshallow`."
+            )
+        shutil.unpack_archive(archive, self.folder / commit)
+        return {
+            "PYTHONPATH": os.pathsep.join([str(self.folder / commit / "src"), str(HERE.parent)])
+        }
 
     def interleave(self, sides: Mapping[str, T], measure: Callable[[T], R]) -> dict[str, list[R]]:
         """Measure each side once per round. Every other round runs in reverse order."""

@@ -42,6 +42,7 @@ R = TypeVar("R")
 Figures = Mapping[str, list[Sample]]
 """The samples of one side, by what they measure, such as ``rate`` or ``logins``."""
 LATENCY_S = 0.3
+PREVIOUS_VERSION, PREVIOUS_COMMIT = "0.4.0", "ceaf1ec8"
 
 
 def scenario(function: Scenario) -> Scenario:
@@ -260,10 +261,10 @@ def long_task(bench: Bench) -> Iterator[Row]:
 # --- Async functions, with pools that keep 15 connections
 
 
-def start_queue(bench: Bench, library: str, name: str) -> App:
+def start_queue(bench: Bench, library: str, name: str, **environment: str) -> App:
     """Start a class of ``apps.queues`` on a new database, without a worker."""
     bench.progress(f"starting {name}")
-    deployment = bench.deploy(library)
+    deployment = bench.deploy(library, **environment)
     if name.endswith("Calls"):
         deployment.start_provider()
     return deployment.start_app(f"queues:{name}")
@@ -561,3 +562,41 @@ def work_for(app: App, count: int) -> Sample:
             wait_until(lambda: len(deployment.marks("end")) >= before + count, "the backlog")
         meter.count = len(deployment.marks("end")) - before
     return meter.sample()
+
+
+# --- Beside the previous release, because a noisy peer can look like a slowdown of Landed
+
+
+@scenario
+def previous_release(bench: Bench) -> Iterator[Row]:
+    """Jobs, effects, requests and webhooks beside the previous release of Landed."""
+    against = f"Landed {PREVIOUS_VERSION}"
+    releases = {"this release": {}, against: bench.check_out(PREVIOUS_COMMIT)}
+
+    def measure(title: str, count: int, start: Callable[..., Callable[[int], Sample]]) -> Row:
+        with bench.cleanup:
+            sides = {name: (start(**environment), count) for name, environment in releases.items()}
+            own, previous = compare(bench, sides).values()
+        return Row(title, own, against, previous)
+
+    def start_def_jobs(**environment: str) -> Callable[[int], Sample]:
+        service = Service(bench, services.LANDED.using(**environment))
+        return lambda count: service.drain("job", max(count, 150))["rate"]
+
+    def start_tasks(name: str, **environment: str) -> Callable[[int], Sample]:
+        return partial(drain, start_queue(bench, "Landed", name, **environment))
+
+    def start_requests(**environment: str) -> Callable[[int], Sample]:
+        deployment = bench.deploy("Landed", **environment)
+        return partial(place_orders, deployment.start_server("orders:with_run"))
+
+    def start_intake(**environment: str) -> Callable[[int], Sample]:
+        deployment = bench.deploy("Landed", BENCH_POOL="default", **environment)
+        server = deployment.start_server("checkout:intake_with_landed")
+        return lambda count: send_webhooks(server, count)["rate"]
+
+    yield measure("`def` jobs", 1500, start_def_jobs)
+    yield measure("Async jobs without `batch=`", 1500, partial(start_tasks, "LandedJobs"))
+    yield measure("Instant effects with httpx, 8 at once", 500, partial(start_tasks, "LandedCalls"))
+    yield measure("Requests with `landed.run`", 700, start_requests)
+    yield measure("Webhook intake, 32 senders", 1500, start_intake)

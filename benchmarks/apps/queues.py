@@ -72,8 +72,10 @@ class LandedJobs(Queue):
         async with sessions.begin() as db:
             await self.task.later_many(db, [(key,) for key in keys])
 
-    async def start(self) -> None:
+    async def prepare(self) -> None:
         self.worker = self.landed.worker()
+
+    async def start(self) -> None:
         self.running = asyncio.create_task(self.worker.run())
 
     async def stop(self) -> None:
