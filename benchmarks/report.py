@@ -16,6 +16,7 @@ PUBLISHED = HERE / "published.json"
 HEADINGS = ("Measure", "Landed", "Compared with", "Ratio", "CPU ratio")
 SUMMARY = (
     ("Jobs", "`def` jobs, two processes each", "Celery"),
+    ("Jobs", "`def` jobs, two processes each", "Celery with a key"),
     ("Django jobs", "Django jobs, one process each", "django-tasks"),
     ("Async jobs", "Async jobs without `batch=`", "pgqueuer"),
     ("Requests", "Requests with `landed.run`", "hand-written"),

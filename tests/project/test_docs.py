@@ -56,7 +56,9 @@ def test_there_are_few_enough_limits_to_read_them_all() -> None:
     """CONTRIBUTING.md says what a limit is, and where everything else belongs."""
     common = re.findall(r"^\d+\. ", (ROOT / "docs/limits.md").read_text("utf-8"), re.MULTILINE)
     sections = [page.read_text("utf-8").partition("\n## Limits\n")[2] for page in PAGES]
-    of_features = re.findall(r"^- ", "\n".join(one.partition("\n## ")[0] for one in sections), re.MULTILINE)
+    of_features = re.findall(
+        r"^- ", "\n".join(one.partition("\n## ")[0] for one in sections), re.MULTILINE
+    )
     assert min(len(common), len(of_features)) > 0
     assert len(common) + len(of_features) <= 70
 
