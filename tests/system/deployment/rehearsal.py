@@ -161,8 +161,13 @@ class Rehearsal:
         backlog = acknowledged - self.may_be_lost - executed.keys()
         return len(backlog) > BACKLOG_MAX and len(acknowledged) >= self._requests_wanted
 
+    def demand_requests(self, number: int = 8) -> int:
+        """Have the clients send despite a backlog, and return the count of acknowledgements that ends that."""
+        self._requests_wanted = len(self.clients.acknowledged()) + number
+        return self._requests_wanted
+
     def wait_for_requests(self, number: int = 8) -> None:
-        goal = self._requests_wanted = len(self.clients.acknowledged()) + number
+        goal = self.demand_requests(number)
         wait_for("acknowledgements", lambda: len(self.clients.acknowledged()) >= goal)
 
     def wait_for_progress(self) -> None:

@@ -58,6 +58,7 @@ class FaultyShop(Rehearsal):
 
     def wait_for_failures(self) -> None:
         before = self.clients.failures.total()
+        self.demand_requests()  # on a slow machine, a backlog may have stopped the clients
         wait_for("failed requests", lambda: self.clients.failures.total() > before + 3)
         wait_for("readiness to fail", lambda: self.statuses("readyz") == {503})
         assert self.statuses("healthz") <= {200}
