@@ -21,6 +21,7 @@ from landed import LandedError
 from landed.log import (
     Log,
     OutcomeUnknownError,
+    Part,
     Read,
     SequenceTakenError,
     VersionConflictError,
@@ -44,6 +45,8 @@ class _Request:
     fault: str | None
     delayed: Write | None = None
     has_found_event: bool = False
+    unanswered: Part | None = None
+    """The first part of a write whose outcome is unknown."""
 
     def trace(self, step: str, **fields: object) -> None:
         entry = {
@@ -106,6 +109,7 @@ class FaultyLog(Log):
             appended = await self._send(request, write, timeout_s)
         except LandedError as error:
             request.trace("result", result=_name_result(error))
+            request.unanswered = part if isinstance(error, OutcomeUnknownError) else None
             raise
         request.trace("result", result="committed")
         return appended
@@ -129,18 +133,18 @@ class FaultyLog(Log):
         return appended
 
     async def read(self, read: Read, *, timeout_s: float | None = None) -> Any:
-        """Return a page of events, and trace the first one that has the request's id."""
+        """Return a page of events, and trace those that tell the request what became of its writes."""
         page = await self._log.read(read, timeout_s=timeout_s)
-        request = _REQUEST.get()
+        if (request := _REQUEST.get()) is None or request.has_found_event:
+            return page
         for batch in page.batches:
-            event = batch.events[0]
-            if (
-                request is not None
-                and event.event_id == request.key
-                and not request.has_found_event
-            ):
+            event, part = batch.events[0], request.unanswered
+            if event.event_id == request.key:
                 request.has_found_event = True
                 request.trace("found", sequence=event.client_seq, version=batch.version)
+            elif part and (part.key, part.events[0].client_seq) == (read.key, event.client_seq):
+                request.unanswered = None
+                request.trace("sibling", sequence=event.client_seq)
         return page
 
     async def ask(self, request: Any, expected: type[T], timeout_s: float | None, /) -> T:

@@ -209,14 +209,14 @@ async def send_bad_events(stage: Stage) -> Verdict:
         "A quarantined event is kept. After a fix, an operator releases it to the handler.",
         is_good=forged_status == 401 and states == {"sale.billed": "quarantined"},
         details=[*details, *(("Owner", owner) for owner in owners)],
-        link=("Open its card", f"landed/?find=sale/{stage.sale}"),
+        link=("Open its incident", f"landed/?find=sale/{stage.sale}"),
     )
 
 
 async def deliver_old_update(stage: Stage) -> Verdict:
     """Let an old update arrive after a newer one."""
     for number, (revision, city) in enumerate([(2, "Lisbon"), (1, "Oslo")], 1):
-        stage.draw(f"Sale {stage.sale} goes to {city}", f"revision {revision}")
+        stage.draw(f"Sale {stage.sale} goes to {city}", f"version {revision}")
         address = {"revision": revision, "city": city}
         stage.draw_status(await stage.deliver("sale.address_changed", address, number=number))
         await stage.wait_for_notes(number)
@@ -243,9 +243,9 @@ async def change_amount(stage: Stage) -> Verdict:
     return Verdict(
         f"The second amount was {'refused' if is_refused else 'accepted'}. "
         f"The customer was charged {' and '.join(map(_format_cents, charged))}.",
-        "The charge's key is the sale, and a key is bound to the arguments of its first use.",
+        "The charge's key is the sale, and a key is bound to the arguments of its first use. "
+        "This handler catches the error. Otherwise an operator would get an incident.",
         is_good=is_refused and charged == [4900],
-        link=("Open its timeline", f"landed/?find=sale/{stage.sale}"),
     )
 
 

@@ -10,11 +10,11 @@ const SENT = { text: "Deposit 10.00" };
 const money = (cents) => (cents / 100).toLocaleString("en", { minimumFractionDigits: 2 });
 const side = (kind) => ({ list: $(kind).querySelector(".trip"), amount: $(kind).querySelector(".amount"), verdict: $(kind).querySelector(".verdict") });
 
-/** Sends one request. Returns null without a final response. With `lose`, the balancer drops the response. */
-async function send(kind, key, { cents = CENTS, lose = false } = {}) {
+/** Sends one request. Returns null without a final response. With `lose`, the balancer drops the response. With `hold`, the service delays it. */
+async function send(kind, key, { cents = CENTS, lose = false, hold = false } = {}) {
   try {
     const response = await fetch(PATHS[kind], {
-      method: "POST", headers: { "Content-Type": "application/json", "Idempotency-Key": key, ...(lose && { "Demo-Lose-Response": "1" }) },
+      method: "POST", headers: { "Content-Type": "application/json", "Idempotency-Key": key, ...(lose && { "Demo-Lose-Response": "1" }), ...(hold && { "Demo-Hold-Response": "1" }) },
       body: JSON.stringify({ account: ACCOUNTS[kind], cents }), signal: AbortSignal.timeout(20_000),
     });
     const isFinal = response.status < 500 && response.status !== 409; // 409: the first request is still in progress
@@ -47,8 +47,9 @@ async function both(work, wanted = 1, say = describe) {
     side(kind).list.replaceChildren();
     side(kind).verdict.textContent = "";
   }
+  document.querySelector(".sides").scrollIntoView({ block: "nearest" });
   const before = await showBalances();
-  await Promise.all(Object.keys(PATHS).map((kind) => work(kind, side(kind).list)));
+  await Promise.all(Object.keys(PATHS).map((kind) => work(kind, side(kind).list, before)));
   const after = await showBalances();
   for (const kind of Object.keys(PATHS)) {
     const times = (after[kind] - before[kind]) / CENTS;
@@ -67,6 +68,8 @@ function describe(kind, times, wanted) {
   ];
 }
 
+const drawResponse = (kind, list, { balance }) => drawSteps(list, [{ text: kind === "plain" ? money(balance) : `${money(balance)}, the original response`, back: true, tone: "good" }]);
+
 const loseResponse = () => both(async (kind, list) => {
   const key = newKey();
   const first = send(kind, key, { lose: true });
@@ -74,8 +77,7 @@ const loseResponse = () => both(async (kind, list) => {
   await first;
   await showBalances();
   await drawSteps(list, [{ text: "", detail: "the response is lost", back: true, tone: "lost" }, { ...SENT, detail: "retry, same key" }]);
-  const response = await retry(kind, key);
-  await drawSteps(list, [{ text: kind === "plain" ? money(response.balance) : `${money(response.balance)}, the original response`, back: true, tone: "good" }]);
+  await drawResponse(kind, list, await retry(kind, key));
 });
 
 const atOnce = () => both(async (kind, list) => {
@@ -91,24 +93,37 @@ const otherAmount = () => both(async (kind, list) => {
   await retry(kind, key);
   await drawSteps(list, [SENT, { text: "done", back: true, tone: "good" }, { text: "Deposit 500.00", detail: "same key" }]);
   const response = await retry(kind, key, { cents: 50_000 });
-  await drawSteps(list, [{ text: response.status === 422 ? "rejected: the key was already used" : money(response.balance), back: true, tone: "good" }]);
+  const isRejected = response.status === 422;
+  await drawSteps(list, [{ text: isRejected ? "rejected: the key was already used" : money(response.balance), back: true, tone: isRejected ? "bad" : "good" }]);
 }, 1, (_kind, times) => [times === 1 ? "Only the first deposit counts." : "Both were executed."]);
 
-/** Sends twenty deposits with distinct keys, while a fault is injected. */
-const twenty = (detail, meanwhile, loses) => both(async (kind, list) => {
-  await drawSteps(list, [{ text: "20 deposits of 10.00", detail }]);
-  const deposits = Array.from({ length: 20 }, (_, number) => retry(kind, newKey(), { lose: loses(number) }));
-  if (kind === "landed") await meanwhile();
-  await Promise.all(deposits);
+const loseHalf = () => both(async (kind, list) => {
+  await drawSteps(list, [{ text: "20 deposits of 10.00", detail: "half of the responses are lost" }]);
+  await Promise.all(Array.from({ length: 20 }, (_, number) => retry(kind, newKey(), { lose: number % 2 === 0 })));
   await drawSteps(list, [{ text: "20 responses", back: true, tone: "good" }]);
 }, 20);
 
-const loseHalf = () => twenty("half of the responses are lost", () => {}, (number) => number % 2 === 0);
-const kill = () => twenty("the service is killed", () => fetch("demo/kill", { method: "POST", headers: { "Content-Type": "application/json" }, body: '{"name": "shop"}' }), () => false);
+/** Kills the process of both services once each has committed a deposit, and before either has responded. */
+function kill() {
+  let killed;
+  const killAfterCommits = async (before) => {
+    const hasChanged = (after) => Object.keys(PATHS).every((kind) => after[kind] !== before[kind]);
+    for (let tries = 0; tries < 50 && !hasChanged(await showBalances()); tries += 1) await pause(100);
+    await fetch("demo/kill", { method: "POST", headers: { "Content-Type": "application/json" }, body: '{"name": "shop"}' });
+  };
+  return both(async (kind, list, before) => {
+    const key = newKey();
+    const first = send(kind, key, { hold: true });
+    await Promise.all([drawSteps(list, [SENT]), killed ??= killAfterCommits(before)]);
+    await first;
+    await drawSteps(list, [{ text: "Killed", detail: "before it responds", tone: "note" }, { ...SENT, detail: "retry, same key" }]);
+    await drawResponse(kind, list, await retry(kind, key));
+  });
+}
 
 $("toolbar").append(scenarioButton("Deposit 10.00, and lose the response", loseResponse, "main large"));
 $("more").append(...[
   ["Send it 20 times at once", atOnce], ["Use the same key for another amount", otherAmount],
-  ["Lose half of 20 responses", loseHalf], ["Kill the service meanwhile", kill],
+  ["Lose half of 20 responses", loseHalf], ["Kill the service after its commit", kill],
 ].map(([label, work]) => scenarioButton(label, work)));
 showBalances().catch(() => {}); // the service may still be starting

@@ -103,5 +103,5 @@ await showPeople();
 const info = await retry(() => get("api/info"));
 $("how").replaceChildren(...details([
   ["Idempotency window", `${info.windowSeconds} s`], ["Balances are stored", info.backend === "memory" ? "in the memory of each replica" : "in a database"],
-  ["Settings", `${info.configDigest}, the same on both replicas`], ["After a gap", "a replica catches up from its last position in the log"],
+  ["Client id", `${info.clientId}, the same on both replicas, so they share one series of sequences`],
 ]));

@@ -1,11 +1,12 @@
 // Two simulated phones that share a list, each with its own queue. Going offline makes a phone's
 // requests fail, as a real outage would.
 
-import { $, h } from "./parts.js";
+import { $, h, newKey } from "./parts.js";
 
 const { openQueue } = await import("../lists/offline/queue.js"); // the page renders before the application has started
 const LIST = "home";
 const POLL_MS = 500;
+sessionStorage.tab ??= newKey(); // tabs of one user share a queue, so another tab would send an offline phone's items
 
 /** Calls `show` with the application's list, repeatedly. It gets null if the request fails. */
 async function poll(send, show) {
@@ -29,8 +30,8 @@ async function connect(user) {
 }
 
 async function phone(user, first) {
-  const { queue, send, setNetwork } = await connect(user.toLowerCase());
-  const what = h("input", { "aria-label": `What ${user} adds`, placeholder: first, required: true });
+  const { queue, send, setNetwork } = await connect(`${user.toLowerCase()}-${sessionStorage.tab}`);
+  const what = h("input", { "aria-label": `What ${user} adds`, placeholder: first, required: true, pattern: ".*\\S.*" });
   const list = h("ul", { class: "rows" });
   const state = h("p", { class: "small soft", role: "status" });
   const network = h("button", { type: "button", "aria-pressed": "false", click: () => {
@@ -41,8 +42,9 @@ async function phone(user, first) {
   } }, "Go offline");
   const add = async (event) => {
     event.preventDefault();
-    await queue.save(LIST, "added", { item: crypto.randomUUID(), what: what.value, by: user });
-    event.target.reset();
+    const item = { item: newKey(), what: what.value, by: user };
+    event.target.reset(); // first, so that a double click finds the field empty
+    await queue.save(LIST, "added", item);
   };
   $("log").before(h("section", { class: "side", "aria-label": `${user}'s phone` },
     h("header", {}, h("h2", {}, h("b", {}, `${user}'s phone`)), network),
@@ -62,7 +64,7 @@ async function phone(user, first) {
     shown = JSON.stringify(rows);
     list.replaceChildren(...rows.map(({ item, what, isWaiting }) => h("li", {},
       h("span", { class: isWaiting ? "soft" : "" }, what, isWaiting && h("small", { class: "soft" }, " · saved here")),
-      h("button", { class: "quiet", click: () => queue.save(LIST, "bought", { item, what, by: user }) }, "Bought"))));
+      h("button", { class: "quiet", click: ({ detail: clicks }) => clicks < 2 && queue.save(LIST, "bought", { item, what, by: user }) }, "Bought"))));
   };
   queue.watch(show);
   void poll(send, (found) => {

@@ -16,16 +16,18 @@ const ARMS = [
   ["", "writes were committed and acknowledged", (entry) => entry.step === "result" && entry.result === "committed"],
   ["no response from the log", "writes got no response from the log", (entry) => entry.step === "result" && entry.result === "unknown"],
   ["held sequence", "of those were sent again with the same sequence", (entry) => entry.isHeld],
+  ["another owner", "of those found that another transfer owns their sequence", (entry) => entry.step === "sibling"],
   ["conflict", "writes met a conflict", (entry) => entry.step === "result" && entry.result === "conflict"],
   ["new sequence", "writes took a new sequence, because another transfer had used theirs", (entry) => entry.isDerived],
   ["own event found", "times, a replica read the log and recognized the transfer's own event", (entry) => entry.step === "found"],
-  ["result remembered", "retries got their result from the replica's index of recent requests", (entry) => entry.isRemembered],
+  ["result remembered", "retries were answered from the replica's memory of recent requests", (entry) => entry.isRemembered],
+  ["killed", "requests were cut off by a kill, so their last steps are missing", (entry) => entry.isCutOff],
 ];
 
 /** Marks what only the earlier entries of the same request reveal. */
 function annotate(trace) {
   let request = {};
-  return trace.map((entry) => {
+  return trace.map((entry, index) => {
     if (entry.step === "request") request = {};
     const { write, result, found } = request;
     request[entry.step] = entry;
@@ -34,6 +36,7 @@ function annotate(trace) {
       ...entry,
       isHeld: isRetry && result?.result === "unknown" && write.sequence === entry.sequence,
       isDerived: isRetry && write.sequence !== entry.sequence,
+      isCutOff: entry.step !== "response" && trace[index + 1]?.step === "request",
       isRemembered: entry.isReplayed && !found,
     };
   });
@@ -45,6 +48,7 @@ function describe(entry, index) {
     case "write": return { ends: "bank", text: `Sequence ${entry.sequence}${entry.isHeld ? " (held)" : entry.isDerived ? " (new)" : ""},`, detail: `expected version ${entry.version}` };
     case "result": return { ends: "bank", back: true, ...RESULTS[entry.result] };
     case "late": return { tone: "note", text: "The delayed first write arrives,", detail: entry.result === "committed" ? "and commits" : "and does not commit" };
+    case "sibling": return { ends: "bank", back: true, text: `Sequence ${entry.sequence} is not ours:`, detail: "it has another event id" };
     case "found": return { ends: "bank", back: true, tone: "good", text: `Version ${entry.version} is ours:`, detail: "it has this transfer's event id" };
     default: return {
       back: true, text: String(entry.status), tone: entry.isLost ? "lost" : entry.status === 200 ? "good" : "bad",
