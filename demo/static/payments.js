@@ -8,7 +8,7 @@ let current; // the order that the page shows
 
 const EXPLANATIONS = {
   acme: "The bank's records confirm it. Landed retried with the same idempotency key, and the bank recognized the retry.",
-  union: "The bank's records confirm it. Landed did not retry. A lookup resolved the unknown outcome, without a person.",
+  union: "The bank's records confirm it. Landed asked the bank instead of guessing. That lookup resolved the unknown outcome, without a person.",
 };
 const charges = (books) => books.filter((asked) => asked.isCharge).length;
 
@@ -39,7 +39,7 @@ async function pay(bank) {
     return;
   }
   const count = charges(await get(`bank/books?order=${order}`));
-  showVerdict($("verdict"), counted(count), EXPLANATIONS[bank] ?? "", count === 1);
+  showVerdict($("verdict"), counted(count), (count === 1 && EXPLANATIONS[bank]) || "", count === 1);
   $("next").hidden = false;
 }
 
