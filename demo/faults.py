@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import json
 import time
+from contextlib import suppress
 from contextvars import ContextVar
 from dataclasses import dataclass
 from typing import Any, Final, TypeVar
@@ -19,6 +20,7 @@ from demo.balancer import LOSE_HEADER
 from demo.traces import TRACE_PREFIX
 from landed import LandedError
 from landed.log import (
+    AggregateMissingError,
     Log,
     OutcomeUnknownError,
     Part,
@@ -31,8 +33,8 @@ from landed.log import (
 T = TypeVar("T")
 
 FAULT_HEADER: Final = "demo-log-fault"
-"""With ``lose``, the response to the write that commits is lost. With ``delay``, a request's first write
-times out, and reaches the log just before the next one.
+"""Applies once to a request. ``lose`` loses the log's response to a commit, and ``lose-conflict`` that to a
+conflict. With ``delay``, a write that could commit times out, and reaches the log just before the next one.
 """
 
 
@@ -104,7 +106,8 @@ class FaultyLog(Log):
         if (request := _REQUEST.get()) is None:
             return await self._log.write(write, timeout_s=timeout_s)
         part = write.parts[0]
-        request.trace("write", sequence=part.events[0].client_seq, version=part.expected_version)
+        versions = [one.expected_version for one in write.parts if one.events]
+        request.trace("write", sequence=part.events[0].client_seq, versions=versions)
         try:
             appended = await self._send(request, write, timeout_s)
         except LandedError as error:
@@ -115,7 +118,7 @@ class FaultyLog(Log):
         return appended
 
     async def _send(self, request: _Request, write: Write, timeout_s: float | None) -> Any:
-        if request.fault == "delay":
+        if request.fault == "delay" and await self._is_current(write):
             request.fault, request.delayed = None, write
             raise OutcomeUnknownError("timeout")
         delayed, request.delayed = request.delayed, None
@@ -126,11 +129,28 @@ class FaultyLog(Log):
                 request.trace("late", result=_name_result(error))
             else:
                 request.trace("late", result="committed")
-        appended = await self._log.write(write, timeout_s=timeout_s)
+        try:
+            appended = await self._log.write(write, timeout_s=timeout_s)
+        except VersionConflictError:
+            if request.fault != "lose-conflict":
+                raise
+            request.fault = None
+            raise OutcomeUnknownError("timeout") from None
         if request.fault == "lose":
             request.fault = None
             raise OutcomeUnknownError("timeout")
         return appended
+
+    async def _is_current(self, write: Write) -> bool:
+        """Return whether a write expects the present versions. A replica's first try uses cached ones."""
+        for part in write.parts:
+            with suppress(AggregateMissingError):
+                if (
+                    part.events
+                    and (await self._log.details(part.key)).version != part.expected_version
+                ):
+                    return False
+        return True
 
     async def read(self, read: Read, *, timeout_s: float | None = None) -> Any:
         """Return a page of events, and trace those that tell the request what became of its writes."""

@@ -6,6 +6,7 @@ import { showWriteLoop } from "./write_loop.js";
 
 const COUNT = 50;
 const CENTS = 100;
+const LOG_FAULTS = ["delay", "none", "lose", "lose-conflict"];
 const money = (cents) => (cents / 100).toLocaleString("en", { minimumFractionDigits: 2 });
 const asJson = { "Content-Type": "application/json" };
 
@@ -44,7 +45,7 @@ async function countEvents(account, keys) {
 }
 
 /** Returns the headers that inject faults into a transfer's first request. See demo/balancer.py and demo/faults.py. */
-const faults = (number) => (number % 2 ? { "Demo-Lose-Response": "1" } : number % 4 ? {} : { "Demo-Log-Fault": number % 8 ? "lose" : "delay" });
+const faults = (number) => (number % 2 ? { "Demo-Lose-Response": "1" } : { "Demo-Log-Fault": LOG_FAULTS[(number / 2) % LOG_FAULTS.length] });
 
 /** Retries one transfer until it gets a final response. Returns the number of attempts. */
 async function transfer(from, to, key, firstHeaders) {

@@ -6,7 +6,7 @@ import { details, step } from "./trip.js";
 const RESULTS = {
   committed: { text: "Committed", tone: "good" },
   unknown: { text: "No response", detail: "the outcome is unknown", tone: "lost" },
-  conflict: { text: "Conflict", detail: "the version has moved", tone: "bad" },
+  conflict: { text: "Conflict", detail: "a version has moved", tone: "bad" },
   taken: { text: "The sequence is taken", tone: "bad" },
   failed: { text: "Failed", tone: "bad" },
 };
@@ -45,9 +45,9 @@ function annotate(trace) {
 function describe(entry, index) {
   switch (entry.step) {
     case "request": return { text: index ? "Retry" : "Transfer", detail: `to ${entry.replica}` };
-    case "write": return { ends: "bank", text: `Sequence ${entry.sequence}${entry.isHeld ? " (held)" : entry.isDerived ? " (new)" : ""},`, detail: `expected version ${entry.version}` };
+    case "write": return { ends: "bank", text: `Sequence ${entry.sequence}${entry.isHeld ? " (held)" : entry.isDerived ? " (new)" : ""},`, detail: `expects versions ${entry.versions.join(" and ")}` };
     case "result": return { ends: "bank", back: true, ...RESULTS[entry.result] };
-    case "late": return { tone: "note", text: "The delayed first write arrives,", detail: entry.result === "committed" ? "and commits" : "and does not commit" };
+    case "late": return { tone: "note", text: "The delayed write arrives,", detail: entry.result === "committed" ? "and commits" : "and does not commit" };
     case "sibling": return { ends: "bank", back: true, text: `Sequence ${entry.sequence} is not ours:`, detail: "it has another event id" };
     case "found": return { ends: "bank", back: true, tone: "good", text: `Version ${entry.version} is ours:`, detail: "it has this transfer's event id" };
     default: return {
