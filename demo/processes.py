@@ -9,6 +9,7 @@ import os
 import signal
 import sys
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from enum import Enum
 from pathlib import Path
 from typing import Final
@@ -38,7 +39,7 @@ class State(Enum):
 
 
 class ChildFailedError(Exception):
-    """A child exited before it was ready. The message includes its last line of output."""
+    """A child exited before it was ready, or a command failed."""
 
 
 FAILURES: Final = (ChildFailedError, TimeoutError, OSError, ValueError)
@@ -116,21 +117,22 @@ class Child:
         return True
 
     async def stop(self) -> None:
-        """Send SIGTERM, then SIGKILL if necessary, and wait for the process to exit."""
-        if self._housekeeper is not None:
-            self._housekeeper.cancel()
-            await asyncio.gather(self._housekeeper, return_exceptions=True)
-        process = self._process
-        if process is None or process.returncode is not None:
-            return
-        process.terminate()
+        """Send SIGTERM, and wait for the process to exit. After a timeout or a cancellation, kill it."""
         try:
-            async with asyncio.timeout(STOP_TIMEOUT_S):
-                await process.wait()
-        except TimeoutError:
-            process.kill()
-            await process.wait()
-        self.state = State.DOWN
+            if self._housekeeper is not None:
+                self._housekeeper.cancel()
+                await asyncio.gather(self._housekeeper, return_exceptions=True)
+            if self._process is not None and self._process.returncode is None:
+                with suppress(ProcessLookupError, TimeoutError):
+                    self._process.terminate()
+                    async with asyncio.timeout(STOP_TIMEOUT_S):
+                        await self._process.wait()
+        finally:
+            if self._process is not None and self._process.returncode is None:
+                with suppress(ProcessLookupError):
+                    self._process.kill()
+                await self._process.wait()
+            self.state = State.DOWN
 
     async def _launch(self) -> None:
         self.state = State.STARTING

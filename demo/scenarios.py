@@ -17,7 +17,7 @@ from typing import Any, Final
 import httpx
 
 from demo.http import HOST
-from demo.processes import Child, module
+from demo.processes import Child, ChildFailedError, module
 from demo.recipients import Recipients
 from demo.scenario_runs import Run, Step, Verdict
 from demo.shops import Shops
@@ -115,6 +115,7 @@ class Stage:
             *module("landed", *arguments, *database, "--json"),
             stdout=asyncio.subprocess.PIPE,
             stderr=asyncio.subprocess.DEVNULL,
+            start_new_session=True,  # so that only the demo receives Ctrl-C
         )
         try:
             output, _ = await process.communicate()
@@ -122,6 +123,8 @@ class Stage:
             if process.returncode is None:
                 process.kill()
                 await process.wait()
+        if process.returncode not in (0, 1):
+            raise ChildFailedError(f"`landed {arguments[0]}` exited with {process.returncode}")
         return json.loads(output or "null")
 
     async def _request(self, method: str, path: str, **options: Any) -> httpx.Response:
