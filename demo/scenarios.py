@@ -25,6 +25,7 @@ from landed.providers import Svix
 
 _POLL_S: Final = 0.1
 _DUPLICATES: Final = 5
+_OWN_DATABASE: Final = "This run had its own database, so the dashboard does not show it."
 Json = dict[str, Any]
 
 
@@ -158,7 +159,8 @@ async def deliver_duplicates(stage: Stage) -> Verdict:
     counts = statuses.count(200), len(receipts), stage.drawn_records
     return Verdict(
         ", ".join(map(_count, counts, ("acknowledgement", "receipt", "shipment"))) + ".",
-        "A receipt is the stored event. The database recognizes its id, also after a restart.",
+        "A receipt is the stored event. The database recognizes its id, also after a restart. "
+        + _OWN_DATABASE,
         is_good=counts == (_DUPLICATES + 1, 1, 1),
     )
 
@@ -181,7 +183,7 @@ async def kill_after_receipt(stage: Stage) -> Verdict:
     return Verdict(
         f"The sender has its {status}, and {_count(stage.drawn_records - shipped_before, 'shipment')} "
         "followed after the restart.",
-        "Landed acknowledges an event only after it has committed the receipt.",
+        "Landed acknowledges an event only after it has committed the receipt. " + _OWN_DATABASE,
         is_good=(status, shipped_before, stage.drawn_records) == (200, 0, 1),
     )
 
@@ -246,7 +248,7 @@ async def change_amount(stage: Stage) -> Verdict:
     return Verdict(
         f"The second amount was {'refused' if is_refused else 'accepted'}. "
         f"The customer was charged {' and '.join(map(_format_cents, charged))}.",
-        "The charge's key is the sale, and a key is bound to the arguments of its first use. "
+        "Each sale has one idempotency key for its charge, and a used key accepts no other amount. "
         "This handler catches the error. Otherwise an operator would get an incident.",
         is_good=is_refused and charged == [4900],
     )

@@ -77,8 +77,10 @@ async function phone(user, first) {
 function log() {
   const [list, state] = [$("log").querySelector("ol"), $("log").querySelector("[role=status]")];
   void poll(fetch, (found) => {
-    if (!found || state.textContent === `${found.history.length} events`) return;
-    state.textContent = `${found.history.length} events`;
+    if (!found) return;
+    const count = `${found.history.length} ${found.history.length === 1 ? "event" : "events"}`;
+    if (state.textContent === count) return;
+    state.textContent = count;
     const newest = found.history.map((text, index) => [index + 1, text]).slice(-12).reverse();
     list.replaceChildren(...newest.map(([number, text]) => h("li", {}, h("span", { class: "mono" }, String(number)), h("span", {}, text))));
   });

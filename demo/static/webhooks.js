@@ -7,12 +7,12 @@ const SCENARIOS = [
   {
     name: "duplicates", tab: "Duplicates", recipient: "Warehouse",
     question: "The event arrives six times. How often do you ship?",
-    situation: "Senders repeat their webhooks, and this warehouse ships again for each request that it gets.",
+    situation: "Senders repeat their webhooks. This warehouse does not detect duplicates, so each request to it ships a parcel.",
     action: "Deliver one event five times at once, restart the application, and deliver it again",
   }, {
     name: "crash", tab: "A crash", recipient: "Warehouse",
     question: "You acknowledge, and then crash. Is the event lost?",
-    situation: "After a 200, the sender never tries again. To hit that moment, the first process starts without its worker.",
+    situation: "After a 200, the sender never tries again. Here the application first runs without its worker, so that the kill comes before the handler.",
     action: "Kill the application between the receipt and the handler",
   }, {
     name: "bad-events", tab: "Bad events", recipient: "Billing",

@@ -14,12 +14,13 @@ const RESULTS = {
 /** The arms: a short name, a description, and the test for an entry of a trace. */
 const ARMS = [
   ["", "writes were committed and acknowledged", (entry) => entry.step === "result" && entry.result === "committed"],
+  ["own event found", "times, a replica read the log and recognized the transfer's own event", (entry) => entry.step === "found"],
   ["no response from the log", "writes got no response from the log", (entry) => entry.step === "result" && entry.result === "unknown"],
   ["held sequence", "of those were sent again with the same sequence", (entry) => entry.isHeld],
+  ["", "of those found their own event, and were not sent again", (entry) => entry.step === "found" && entry.followsUnknown],
   ["another owner", "of those found that another transfer owns their sequence", (entry) => entry.step === "sibling"],
   ["conflict", "writes met a conflict", (entry) => entry.step === "result" && entry.result === "conflict"],
   ["new sequence", "writes took a new sequence, because another transfer had used theirs", (entry) => entry.isDerived],
-  ["own event found", "times, a replica read the log and recognized the transfer's own event", (entry) => entry.step === "found"],
   ["result remembered", "retries were answered from the replica's memory of recent requests", (entry) => entry.isRemembered],
   ["killed", "requests were cut off by a kill, so their last steps are missing", (entry) => entry.isCutOff],
 ];
@@ -32,9 +33,11 @@ function annotate(trace) {
     const { write, result, found } = request;
     request[entry.step] = entry;
     const isRetry = entry.step === "write" && write !== undefined;
+    const followsUnknown = result?.result === "unknown";
     return {
       ...entry,
-      isHeld: isRetry && result?.result === "unknown" && write.sequence === entry.sequence,
+      followsUnknown,
+      isHeld: isRetry && followsUnknown && write.sequence === entry.sequence,
       isDerived: isRetry && write.sequence !== entry.sequence,
       isCutOff: entry.step !== "response" && trace[index + 1]?.step === "request",
       isRemembered: entry.isReplayed && !found,
@@ -48,8 +51,8 @@ function describe(entry, index) {
     case "write": return { ends: "bank", text: `Sequence ${entry.sequence}${entry.isHeld ? " (held)" : entry.isDerived ? " (new)" : ""},`, detail: `expects versions ${entry.versions.join(" and ")}` };
     case "result": return { ends: "bank", back: true, ...RESULTS[entry.result] };
     case "late": return { tone: "note", text: "The delayed write arrives,", detail: entry.result === "committed" ? "and commits" : "and does not commit" };
-    case "sibling": return { ends: "bank", back: true, text: `Sequence ${entry.sequence} is not ours:`, detail: "it has another event id" };
-    case "found": return { ends: "bank", back: true, tone: "good", text: `Version ${entry.version} is ours:`, detail: "it has this transfer's event id" };
+    case "sibling": return { ends: "bank", back: true, text: `A read finds sequence ${entry.sequence}`, detail: "with another event id" };
+    case "found": return { ends: "bank", back: true, tone: "good", text: "A read finds our event id", detail: `at version ${entry.version}` };
     default: return {
       back: true, text: String(entry.status), tone: entry.isLost ? "lost" : entry.status === 200 ? "good" : "bad",
       detail: entry.isLost ? "the response is lost" : entry.isRemembered ? "the remembered result" : entry.isReplayed ? "the original result" : null,
@@ -62,7 +65,7 @@ export function showWriteLoop(traces) {
   const transfers = traces.map(annotate);
   const draw = () => $("trip").replaceChildren(...transfers[$("chosen").selectedIndex].map(describe).map(step));
   $("chosen").replaceChildren(...transfers.map((trace, index) => {
-    const arms = ARMS.filter(([name, , test]) => name && trace.some(test)).map(([name]) => name);
+    const arms = trace.flatMap((entry) => ARMS.filter(([name, , test]) => name && test(entry)).map(([name]) => name));
     return h("option", {}, `${index + 1}: ${arms.join(", ") || "committed at once"}`);
   }));
   $("chosen").onchange = draw;
