@@ -20,8 +20,12 @@ def test_an_event_saved_offline_survives_its_tab_and_commits_once(shop, device, 
     tab.save("bread", "eggs")
     assert tab.status()["waiting"] == 2
     tab.shows_pending("bread", "eggs")
-    tab.page.close()
+    until(lambda: tab.status()["lastError"])
     assert shop.has(name) == ["milk"]
+    # Firefox stops emulating the outage as the tab closes, so a last request may arrive. After a failure,
+    # it carries only "bread".
+    tab.page.close()
+    assert "eggs" not in shop.has(name)
     ann.offline(False)
     tab = ann.tab(name)
     tab.is_sent()
