@@ -6,6 +6,7 @@ import os
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
+from functools import partial
 from itertools import count
 from pathlib import Path
 
@@ -84,8 +85,23 @@ class Service:
         eventually("readiness", lambda: self.probe("readyz") == {200})
 
     def start_worker(self) -> None:
-        eventually("the route", lambda: query(self.url, "SELECT 1 WHERE NOT pg_is_in_recovery()"))
-        self.worker = self.spawn("worker", "landed worker --processes 2")
+        """Start the worker, and restart it as a supervisor would if it finds no primary.
+
+        For some seconds after a switchover, HAProxy routes to no server, or to both the old and the new primary.
+        """
+        spawn = partial(self.spawn, "worker", "landed worker --processes 2")
+        self.worker = spawn()
+
+        def has_started() -> bool:
+            status, output = self.worker.popen.poll(), self.worker.log.read_text()
+            if status is None:
+                return "worker.started" in output
+            assert status == 1, output
+            assert "Cannot reach the database" in output or "the database failed" in output, output
+            self.worker = spawn()
+            return False
+
+        wait_for("a worker", has_started)
 
     def stop(self) -> None:
         self.clients.stop()
