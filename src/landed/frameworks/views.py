@@ -71,31 +71,31 @@ def _protect(function: Callable[..., Any], route: Route) -> Callable[..., Any]:
             "StreamingResponse instead."
         )
 
-    # `claimed` is the attempt that has the key, None if no key is needed, or a response to send instead.
+    # `reserved` is the attempt that has the key, None if no key is needed, or a response to send instead.
 
     def call(*args: Any, **kwargs: Any) -> Any:
-        claimed = None
+        reserved = None
         if FASTAPI_PARAMETER not in kwargs:
             if begin := _find_begin(route, args, kwargs, is_required=not is_endpoint):
-                claimed = begin()
+                reserved = begin()
         elif (keyed := _take_request(kwargs)) is not None:
-            claimed, request = keyed
-            claimed.claim_sync(route, request)
-        if isinstance(claimed, RequestAttempt):
-            return claimed.call_sync(lambda: function(*args, **kwargs))
-        return function(*args, **kwargs) if claimed is None else claimed
+            reserved, request = keyed
+            reserved.reserve_sync(route, request)
+        if isinstance(reserved, RequestAttempt):
+            return reserved.call_sync(lambda: function(*args, **kwargs))
+        return function(*args, **kwargs) if reserved is None else reserved
 
     async def call_async(*args: Any, **kwargs: Any) -> Any:
-        claimed = None
+        reserved = None
         if FASTAPI_PARAMETER not in kwargs:
             if begin := _find_begin(route, args, kwargs, is_required=not is_endpoint):
-                claimed = await _run_off_loop(begin)
+                reserved = await _run_off_loop(begin)
         elif (keyed := _take_request(kwargs)) is not None:
-            claimed, request = keyed
-            await claimed.claim(route, request)
-        if isinstance(claimed, RequestAttempt):
-            return await claimed.call(lambda: function(*args, **kwargs))
-        return await function(*args, **kwargs) if claimed is None else claimed
+            reserved, request = keyed
+            await reserved.reserve(route, request)
+        if isinstance(reserved, RequestAttempt):
+            return await reserved.call(lambda: function(*args, **kwargs))
+        return await function(*args, **kwargs) if reserved is None else reserved
 
     wrapper: Any = functools.wraps(function)(call_async if _is_async(function) else call)
     if is_endpoint:
@@ -151,9 +151,9 @@ def _has_flask_request() -> bool:
 def _find_begin(
     route: Route, args: tuple[Any, ...], kwargs: Mapping[str, Any], *, is_required: bool
 ) -> Callable[[], Any] | None:
-    """Return the blocking call that claims a Django or Flask request's key.
+    """Return the blocking call that reserves a Django or Flask request's key.
 
-    That call returns the ``RequestAttempt`` that has claimed it, ``None`` if no claim is needed, or the response
+    That call returns the ``RequestAttempt`` that has reserved it, ``None`` if no reservation is needed, or the response
     to send instead of starting the view.
     """
     if "django" in sys.modules:

@@ -42,7 +42,7 @@ from landed.idempotency import records
 from landed.idempotency.keys import KeyedRequest, format_caller
 from landed.idempotency.pending_writes import FinalWrite, PendingWrites
 from landed.idempotency.problems import ProblemCode, key_problem
-from landed.idempotency.records import KeyClaim, KeyedOperation, Timing
+from landed.idempotency.records import KeyedOperation, KeyReservation, Timing
 from landed.idempotency.tables import (
     are_tables_known,
     check_tables,
@@ -194,10 +194,10 @@ class KeyStore:
             db = self.scoped()
         return resolve_tenant(self.tenants, subject, db)
 
-    def claim_for_request(
+    def reservation_for_request(
         self, request: KeyedRequest, db: object = None, *, is_repeatable: bool = False
-    ) -> KeyClaim:
-        """Return the claim of a request's key. The application may read the tenant from ``db``."""
+    ) -> KeyReservation:
+        """Return the reservation of a request's key. The application may read the tenant from ``db``."""
         identity = request.identity
         tenant = self.find_tenant("An idempotency key", db)
         operation = KeyedOperation(
@@ -210,13 +210,15 @@ class KeyStore:
             tenant=tenant,
             expires_us=identity.expires_us,
         )
-        return KeyClaim(operation, self.timing, is_repeatable=is_repeatable)
+        return KeyReservation(operation, self.timing, is_repeatable=is_repeatable)
 
-    def claim_for_call(self, key: str, fingerprint: bytes, name: str, db: object) -> KeyClaim:
-        """Return the claim of a shared key, for a call of the function ``name``."""
+    def reservation_for_call(
+        self, key: str, fingerprint: bytes, name: str, db: object
+    ) -> KeyReservation:
+        """Return the reservation of a shared key, for a call of the function ``name``."""
         tenant = self.find_tenant("An idempotency key", db)
         scope = scope_of(self.name, None, tenant)
-        return KeyClaim(
+        return KeyReservation(
             KeyedOperation(scope, key, self.protect(fingerprint), name, tenant=tenant), self.timing
         )
 

@@ -20,7 +20,7 @@ from sqlalchemy import Connection
 
 from landed._internal.process import detect_fork, on_fork
 from landed.db.connection import is_outage, is_retryable
-from landed.idempotency.records import KeyClaim
+from landed.idempotency.records import KeyReservation
 
 BYTES_MAX: Final = 64 * 1024 * 1024
 """The memory for an application's pending writes in one process."""
@@ -35,7 +35,7 @@ _LOG: Final = logging.getLogger("landed")
 class FinalWrite(NamedTuple):
     """The statements that complete or delete the row of a request's key. They are safe to repeat."""
 
-    claim: KeyClaim
+    reservation: KeyReservation
     work: Callable[[Connection], None]
     has_started: bool = False
     """The request's function has started, so ``work`` stores its outcome."""
@@ -50,8 +50,8 @@ class FinalWrite(NamedTuple):
         """Log that the write is given up, so that its key may need an operator."""
         # The text of a database error would contain the response.
         message = "The key %s of %s could not be completed: %s"
-        route = self.claim.operation.route
-        _LOG.error(message, self.claim.digest.hex(), route, type(error).__name__)
+        route = self.reservation.operation.route
+        _LOG.error(message, self.reservation.digest.hex(), route, type(error).__name__)
 
 
 class _Pending(NamedTuple):

@@ -42,8 +42,8 @@ from landed.idempotency.contract import Capabilities, describe_capabilities
 from landed.idempotency.keys import RequestIdentity, identify
 from landed.idempotency.records import (
     CallOutcome,
-    KeyClaim,
     KeyedOperation,
+    KeyReservation,
     KeyState,
     KeyStatus,
     RowState,
@@ -252,16 +252,16 @@ class FaultyApi:
         def _work(conn: Connection) -> StoredResponse:
             if not self.has_keys:
                 return self._execute(conn, request, body)
-            claim = KeyClaim(
+            reservation = KeyReservation(
                 KeyedOperation(SCOPE, request.key, body, expires_us=request.expires_us), Timing()
             )
-            claim.take(conn, (RowState.RESPONSE,))
-            if claim.stored_outcome is not None:
-                return claim.stored_outcome[1]
+            reservation.take(conn, (RowState.RESPONSE,))
+            if reservation.stored_outcome is not None:
+                return reservation.stored_outcome[1]
             if request.fence is not None and self.capabilities.has_fence:
                 records.advance_fence(conn, request.fence[:2], request.fence.version)
             response = self._execute(conn, request, body)
-            claim.complete(
+            reservation.complete(
                 conn, CallOutcome(RowState.RESPONSE, 200, records.encode_response(response))
             )
             return response

@@ -71,7 +71,7 @@ def add_dependency(function: Callable[..., Any], route: Route) -> inspect.Signat
         ),
     ) -> tuple[RequestAttempt, KeyedRequest] | None:
         attempt = _attempt_of(request)
-        if not attempt.needs_claim(route, request.method, lambda: attempt.has_key):
+        if not attempt.needs_reservation(route, request.method, lambda: attempt.has_key):
             return None
         return attempt, await _read_request(request, attempt, user)
 

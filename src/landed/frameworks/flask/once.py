@@ -1,4 +1,4 @@
-"""``@landed.once`` in Flask: the claim, the WSGI middleware, and the response for a ``Problem``."""
+"""``@landed.once`` in Flask: the reservation, the WSGI middleware, and the response for a ``Problem``."""
 
 from __future__ import annotations
 
@@ -36,11 +36,11 @@ def _record_error(_app: flask.Flask, exception: BaseException, **_: Any) -> None
 
 
 def begin(route: Route) -> RequestAttempt | None:
-    """Claim the current request's key or abort. Return its attempt, or ``None`` if it needs no claim."""
+    """Reserve the current request's key or abort. Return its attempt, or ``None`` if it needs no reservation."""
     attempt = current_attempt()
-    if attempt.needs_claim(route, flask.request.method, has_key):
+    if attempt.needs_reservation(route, flask.request.method, has_key):
         try:
-            attempt.claim_sync(route, read_request(route.caller))
+            attempt.reserve_sync(route, read_request(route.caller))
         except KeyProblem as problem:
             # Not returned, because a decorator such as `marshal_with` would turn it into a 200.
             flask.abort(problem_response(problem))
@@ -79,11 +79,11 @@ def _serve(app: Any, environ: dict[str, Any], start_response: Any) -> Iterable[b
     def record_start(status: str, headers: Any, *error: Any) -> Any:
         nonlocal length, has_started
         has_started = True
-        if attempt.is_claimed:
+        if attempt.is_reserved:
             is_empty = int(status[:3]) in (204, 304)
             length = 0 if is_empty else Headers(headers).get("content-length", type=int)
             attempt.record_head(int(status[:3]), headers)
-        if attempt.is_claimed and not attempt.has_started:
+        if attempt.is_reserved and not attempt.has_started:
             withheld.append((status, headers))  # a replay may replace it
             return None
         return start_response(status, headers, *error)
@@ -94,7 +94,7 @@ def _serve(app: Any, environ: dict[str, Any], start_response: Any) -> Iterable[b
         if not has_started:  # a generator calls the application at its first chunk
             rest = ClosingIterator(body)
             body = ClosingIterator(chain(list(islice(rest, 1)), rest), rest.close)
-        if not attempt.is_claimed:
+        if not attempt.is_reserved:
             return body
         # The server calls this after the response, and it calls the functions of `call_on_close`.
         close = ClosingIterator(body).close
