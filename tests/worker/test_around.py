@@ -16,10 +16,10 @@ from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
 
 from landed import Attempt, ConfigurationError, Result
+from tests.support.async_drivers import EACH_WAY
 from tests.support.databases import on_sqlite
 from tests.support.sample_app import note
 from tests.worker.test_non_atomic import Shop
-from tests.worker.test_transactions import EACH_WAY
 
 SCOPE: ContextVar[Any] = ContextVar("scope", default=None)
 ATTEMPTS = [

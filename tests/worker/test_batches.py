@@ -19,12 +19,13 @@ from sqlalchemy.orm import Session, sessionmaker
 
 from landed import Batch, ConfigurationError, ReceivedEvent, Result
 from tests.support import work_records
+from tests.support.async_drivers import EACH_WAY, ON_POSTGRES
 from tests.support.databases import AppDb, on_postgres, on_sqlite
 from tests.support.sample_app import SampleApp, note, until
 from tests.worker.test_dispatcher import App
 from tests.worker.test_tenant_turns import Shop as TenantShop
 from tests.worker.test_tenant_turns import tenant
-from tests.worker.test_transactions import EACH_WAY, ON_POSTGRES, failures
+from tests.worker.test_transactions import failures
 
 
 @dataclass

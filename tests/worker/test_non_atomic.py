@@ -12,9 +12,10 @@ import pytest
 from sqlalchemy.orm import Session, sessionmaker
 
 from landed import ConfigurationError, Result
+from tests.support.async_drivers import EACH_WAY
 from tests.support.databases import AppDb, on_sqlite
 from tests.support.sample_app import SampleApp, note, until
-from tests.worker.test_transactions import EACH_WAY, failures
+from tests.worker.test_transactions import failures
 
 HOUR = timedelta(hours=1)
 

@@ -15,9 +15,9 @@ from sqlalchemy.orm import Session
 
 from landed import ConfigurationError, Landed
 from landed.fastapi import install
+from tests.support.async_drivers import EACH_WAY
 from tests.support.sample_app import note, notes, until
 from tests.worker.test_non_atomic import Shop
-from tests.worker.test_transactions import EACH_WAY
 from tests.worker.virtual_time import Fleet
 
 pytestmark = pytest.mark.slow

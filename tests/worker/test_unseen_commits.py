@@ -12,10 +12,10 @@ from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
 
 from landed import Batch
+from tests.support.async_drivers import EACH_WAY, ON_POSTGRES
 from tests.support.databases import on_postgres
 from tests.support.sample_app import note, until
 from tests.worker.test_non_atomic import Shop
-from tests.worker.test_transactions import EACH_WAY, ON_POSTGRES
 
 pytestmark = pytest.mark.slow
 
