@@ -10,6 +10,7 @@ from __future__ import annotations
 import shutil
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
+from datetime import timedelta
 from pathlib import Path
 from typing import Any, TypeVar
 
@@ -19,7 +20,7 @@ from sqlalchemy import Connection, Engine, FromClause, Select, case, func, selec
 from landed.db.connection import AppConnection, AppContext
 from landed.db.engines import close_engine, open_engine
 from landed.db.migrations import prepare_database
-from landed.db.tables import alerts, incidents, page_groups, tasks
+from landed.db.tables import alerts, attempts, incidents, page_groups, tasks
 from landed.ops.monitoring import invariants
 from landed.ops.triage.incidents import IncidentList
 from tests.support import postgres
@@ -96,6 +97,20 @@ class AppDb:
         """End the delay before each retry."""
         due = update(tasks).where(tasks.c.ready_at.is_not(None)).values(ready_at=1)
         self.transact(lambda conn: conn.execute(due))
+
+    def age_tasks(self, duration: timedelta) -> None:
+        """Let time pass for the delays, the failed attempts and the incidents of tasks."""
+        duration_us = duration // timedelta.resolution
+        times = {
+            tasks: ["ready_at"],
+            attempts: ["started_at", "ended_at"],
+            incidents: ["opened_at"],
+        }
+        changes = [
+            update(table).values({name: table.c[name] - duration_us for name in names})
+            for table, names in times.items()
+        ]
+        self.transact(lambda conn: [conn.execute(change) for change in changes])
 
     def age_alerts(self, seconds: int = 60) -> None:
         """Let time pass for the incidents, their alerts, and the hourly limit of their groups."""
