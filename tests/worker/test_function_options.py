@@ -13,7 +13,7 @@ from sqlalchemy import select, text, update
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
 
-from landed import ConfigurationError
+from landed import ConfigurationError, JobOptions
 from tests.support.databases import on_postgres, on_sqlite
 from tests.support.internals import all_tasks
 from tests.support.internals import tasks as task_rows
@@ -87,6 +87,14 @@ def test_invalid_execution_limits_of_a_function_are_rejected_at_registration(
     for kind in KINDS:
         with pytest.raises(ConfigurationError, match=f"^sync: {message}"):
             LimitedApp(app_db, kind, print, **limits)
+
+
+@on_sqlite
+def test_the_error_about_a_misspelled_option_lists_all_options_of_a_job(app_db):
+    with pytest.raises(ConfigurationError, match="Did you mean debounce=") as raised:
+        LimitedApp(app_db, "job", print, debounced=True)
+    listed = str(raised.value).partition("The options are ")[2].rstrip(".").split(", ")
+    assert set(listed) == JobOptions.__optional_keys__
 
 
 @pytest.mark.slow

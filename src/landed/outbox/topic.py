@@ -36,7 +36,12 @@ from landed.outbox.sinks import (
 )
 from landed.worker.definitions.batches import ItemCause
 from landed.worker.definitions.registry import OutboxDestination, Registry
-from landed.worker.definitions.signatures import FunctionLimits, LimitOptions, calling_module
+from landed.worker.definitions.signatures import (
+    FunctionLimits,
+    LimitOptions,
+    calling_module,
+    check_options,
+)
 from landed.worker.definitions.tenants import resolve_tenant
 from landed.worker.runtime import Runtime
 from landed.worker.store import tasks
@@ -117,6 +122,7 @@ class Topic:
         self._on_failure = on_failure
         self._secrets = [secret] if isinstance(secret, str) else secret
         self._url = url_or_sink if isinstance(url_or_sink, str) else None
+        check_options(f"Outbox {name}", limits, OutboxOptions)
         self._limits = FunctionLimits.parse(f"Outbox {name}", limits)
         self.sink: AsyncSink | None = None
         """Where messages go. For a URL, ``load`` sets it. Tests and development mode replace it.
