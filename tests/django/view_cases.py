@@ -1,7 +1,9 @@
 """What only Django has: ``ATOMIC_REQUESTS``, test transactions, system checks and cancellation under ASGI."""
 
 import asyncio
+import io
 import os
+import random
 import threading
 from contextlib import ExitStack
 from unittest.mock import patch
@@ -10,9 +12,10 @@ import pytest
 from django.conf import settings
 from django.core import checks
 from django.db import connection, transaction
-from django.http import HttpResponse, StreamingHttpResponse
+from django.http import FileResponse, HttpResponse, StreamingHttpResponse
 from django.test import RequestFactory, override_settings
 from django.views import View
+from django.views.decorators.gzip import gzip_page
 from sqlalchemy import make_url
 
 from landed import ConfigurationError, Key, Rejected
@@ -156,3 +159,26 @@ async def test_under_asgi_a_disconnect_cancels_only_a_view_without_a_key(
     resumed.set()
     status = await site.landed.key_status("k", caller=site.name)
     assert (ends, status.state) == (["completed"] * has_key, state)
+
+
+@pytest.mark.parametrize("size", [300_000, 3_000_000])
+def test_a_compressed_file_is_stored_for_a_client_that_has_left(site, size):
+    content = random.Random(0).randbytes(size)
+
+    @site.landed.once
+    @gzip_page
+    def download(request):
+        return FileResponse(io.BytesIO(content))
+
+    site.add_view(path := f"/{site.name}/file", download)
+    headers = {"User": site.name, "Accept-Encoding": "gzip"}
+    assert site.http.post(path, headers=headers | {"Idempotency-Key": "a"}).content == content
+    headers["Idempotency-Key"] = "b"
+    with site.http.stream("POST", path, headers=headers) as response:
+        assert "Content-Length" not in response.headers
+        next(response.iter_raw())
+    retry = site.http.post(path, headers=headers)
+    if size < 2**20:
+        assert (retry.status_code, retry.content) == (200, content)
+    else:
+        assert (retry.status_code, retry.json()["code"]) == (409, "response_expired")
