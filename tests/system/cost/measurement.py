@@ -17,7 +17,7 @@ from tests.support.payments import StripeEvents
 from tests.support.postgres import Cluster, in_memory
 from tests.support.sdk_clients import serve
 from tests.system.cost.exceptions import find_exception
-from tests.system.cost.loads import LOADS, settle
+from tests.system.cost.loads import LOADS, SINGLE_LOADS, settle
 from tests.system.cost.meters import PostgresMeter, SqliteMeter, Statement
 from tests.system.cost.operations import add_subjects, list_operations
 from tests.system.cost.shop import APP, HOUR, Shop
@@ -132,7 +132,7 @@ def measure(
         shop = stack.enter_context(closing(Shop(stack.enter_context(asyncio.Runner()), folder)))
         patch.setattr(APP.replace(":", "."), shop.landed)
         add_subjects(shop)
-        LOADS[load](shop, count)
+        (LOADS | SINGLE_LOADS)[load](shop, count)
         settle(shop)
         costs = {}
         for name, operation in list_operations(shop):

@@ -125,6 +125,8 @@ class Release:
 
         @self.landed.effect(bank, key="{order}", backoff=HOUR)
         async def pay_out(api: Any, order: str) -> None:
+            if order == "nothing owed":
+                return
             self.ran.append("pay_out")
             await api.post("/forbidden")
 

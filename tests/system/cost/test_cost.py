@@ -12,7 +12,7 @@ from landed.dashboard import Dashboard
 from tests.cli.commands import commands
 from tests.system.cost.exceptions import EXCEPTIONS, find_exception
 from tests.system.cost.loads import LOADS
-from tests.system.cost.measurement import compare
+from tests.system.cost.measurement import compare, measure
 from tests.system.cost.operations import COMMANDS, NOT_MEASURED, ROUTES
 
 FREQUENT = re.compile(
@@ -32,6 +32,14 @@ def check_costs(request, database, load, is_selected):
 @pytest.mark.parametrize(("database", "load"), [("sqlite", "due"), ("postgres", "one-key")])
 def test_frequent_operations_do_not_read_a_backlog(request, database, load):
     check_costs(request, database, load, FREQUENT.fullmatch)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("database", ["sqlite", "postgres"])
+def test_a_failed_call_reads_a_bounded_number_of_the_effects_that_sent_nothing(request, database):
+    cluster = request.getfixturevalue("postgres_cluster") if database == "postgres" else None
+    (cost,) = measure(cluster, "unsent", 100_000, "effect in an outage".__eq__).values()
+    assert 500 <= cost.rows < 3_000, cost.largest.text
 
 
 def list_cases():
