@@ -39,10 +39,6 @@ class IdleConnections:
             wrapper = self._idle.pop()[1] if self._idle else None
         if wrapper is not None:
             connections[self._alias] = wrapper
-            if (
-                not wrapper.is_usable()
-            ):  # as after a restart, which must not fail a task without retries
-                wrapper.close()
         yield
         if (wrapper := self._find_own()) is not None:
             wrapper.close_if_unusable_or_obsolete()
