@@ -69,6 +69,7 @@ $(VENV)/.slow: $(VENV)/.dev
 	$(INSTALL) --no-compile --group slow
 	$(INSTALL) --no-compile --no-deps --upgrade --target $(VENV)/paddle --group paddle
 	@rm -rf $(VENV)/paddle/tests $(VENV)/paddle/examples
+	$(BIN)/python -m pip install --disable-pip-version-check --quiet --no-compile --no-deps --upgrade --target $(VENV)/old-gevent --group old-gevent
 	@touch $@
 
 test-slow: $(VENV)/.slow ## The tests that the main suite leaves out, and those in browsers
