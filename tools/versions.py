@@ -58,6 +58,7 @@ TESTS = [
     "tests/project/test_reference.py::test_the_command_reference_gives_types_choices_and_defaults",
     "tests/test_app.py",
     "tests/testing/test_crash_test.py",
+    "tests/worker/test_late_start.py",
     "tests/worker/test_arguments.py",
     "tests/worker/test_schedules.py",
     "tests/worker/test_wrapped_functions.py",

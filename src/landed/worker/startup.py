@@ -2,18 +2,45 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextvars
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from concurrent.futures import Future
 from typing import Final
 
-from landed.db.connection import is_outage
+from landed._internal.config import prepare_error
+from landed._internal.instrumentation import EventCallback
+from landed.db.connection import has_wrong_settings, is_outage
 from landed.db.pools import create_waiter
 
+RETRY_S: Final = 3.0
+"""The pause before the next try of a startup that has found no database."""
 _WAIT_S: Final = 2.0
 """A startup that has a connection is much faster, unless it creates tables."""
+
+
+async def try_start(start: Callable[[], Awaitable[None]], on_event: EventCallback) -> bool:
+    """Call ``start``. If the database is unavailable, log why and return ``False``. Raise any other error."""
+    try:
+        await start()
+    except Exception as e:
+        if not is_outage(e) or has_wrong_settings(e):
+            raise
+        on_event(
+            "app.warned", {"message": f"Landed waits for the database. {prepare_error(str(e))}"}
+        )
+        return False
+    return True
+
+
+async def start_when_available(
+    start: Callable[[], Awaitable[None]], on_event: EventCallback
+) -> None:
+    """Call ``start`` until the database is available. Raise any other error."""
+    while not await try_start(start, on_event):  # noqa: ASYNC110  # nothing announces the database's return
+        await asyncio.sleep(RETRY_S)
 
 
 class StartupAttempt:

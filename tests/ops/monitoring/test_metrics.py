@@ -360,7 +360,7 @@ async def test_a_worker_serves_metrics_on_its_own_port_and_reports_not_ready_dur
     worker = landed.worker()
     running = asyncio.create_task(worker.run())
     async with (
-        serve_pages(create_pages(landed, worker), "127.0.0.1:0"),
+        serve_pages(create_pages(landed, lambda: worker), "127.0.0.1:0"),
         httpx.AsyncClient() as client,
     ):
         url = capsys.readouterr().err.split()[-1]

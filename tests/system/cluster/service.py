@@ -6,7 +6,6 @@ import os
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
-from functools import partial
 from itertools import count
 from pathlib import Path
 
@@ -85,21 +84,13 @@ class Service:
         eventually("readiness", lambda: self.probe("readyz") == {200})
 
     def start_worker(self) -> None:
-        """Start the worker, and restart it as a supervisor would if it finds no primary.
-
-        For some seconds after a switchover, HAProxy routes to no server, or to both the old and the new primary.
-        """
-        spawn = partial(self.spawn, "worker", "landed worker --processes 2")
-        self.worker = spawn()
+        """Start the worker. For some seconds after a switchover, it must wait until HAProxy has a primary."""
+        self.worker = self.spawn("worker", "landed worker --processes 2")
 
         def has_started() -> bool:
-            status, output = self.worker.popen.poll(), self.worker.log.read_text()
-            if status is None:
-                return "worker.started" in output
-            assert status == 1, output
-            assert "Cannot reach the database" in output or "the database failed" in output, output
-            self.worker = spawn()
-            return False
+            output = self.worker.log.read_text()
+            assert self.worker.popen.poll() is None, output
+            return "worker.started" in output
 
         wait_for("a worker", has_started)
 
