@@ -95,7 +95,7 @@ def remove(conn: Connection, name: str | None = None) -> list[str]:
     return sorted(conn.execute(statement).scalars())
 
 
-def find_handlers(conn: Connection, shared_name: str) -> set[str]:
+def find_stored_names(conn: Connection, shared_name: str) -> set[str]:
     """Return the names under which a function's work is enqueued, in all releases."""
     query = select(functions.c.function).where(functions.c.shared_name == shared_name)
     return set(conn.scalars(query.where(_IS_SUBSCRIPTION)))
@@ -145,13 +145,13 @@ class Subscribers:
         lineages: dict[str, str] = {}
         for topic in topics:
             lineages |= self._lineages.get(topic, {})
-        covered = {lineages.get(handler) for handler in local}
+        covered = {lineages.get(name) for name in local}
         remote_by_lineage: dict[str, str] = {}
-        for handler, lineage in sorted(lineages.items()):
+        for name, lineage in sorted(lineages.items()):
             # Prefer the current name to the lineage's first name, whose release may be gone.
-            is_renamed = handler.partition("/")[0] != lineage
+            is_renamed = name.partition("/")[0] != lineage
             if lineage not in covered and (is_renamed or lineage not in remote_by_lineage):
-                remote_by_lineage[lineage] = handler
+                remote_by_lineage[lineage] = name
         return (*local, *remote_by_lineage.values())
 
 
