@@ -18,7 +18,7 @@ from landed.db.pools import create_waiter
 RETRY_S: Final = 3.0
 """The pause before the next try of a startup that has found no database."""
 _WAIT_S: Final = 2.0
-"""A startup that has a connection is much faster, unless it creates tables."""
+"""How long a caller waits. A startup takes longer only to get a connection or create tables."""
 
 
 async def try_start(start: Callable[[], Awaitable[None]], on_event: EventCallback) -> bool:
@@ -68,7 +68,7 @@ class StartupAttempt:
             self.result.set_result(None)
 
     def has_succeeded_in_time(self) -> bool:
-        """Wait briefly. Return ``False`` if it is still running, or could not reach the database.
+        """Wait briefly. Return ``False`` if the startup still runs, or cannot reach the database.
 
         Any other error of the startup is raised.
         """
@@ -82,7 +82,7 @@ class StartupAttempt:
         return True
 
     def wait(self) -> None:
-        """Wait until it has ended, and raise its error."""
+        """Wait until the startup has ended, and raise its error if it failed."""
         has_ended_within = create_waiter(self.result)
         while not has_ended_within(_WAIT_S):
             pass

@@ -11,7 +11,7 @@ from typing import Any, TypeVar, overload
 T_co = TypeVar("T_co", covariant=True)
 
 EnterCause = Callable[[], AbstractContextManager[object]]
-"""Makes one task the cause of the work that a block enqueues."""
+"""Returns a context manager in which one task is the cause of the work that is enqueued."""
 
 
 class ItemCause(AbstractContextManager[None]):

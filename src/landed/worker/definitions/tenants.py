@@ -24,7 +24,7 @@ _NO_TENANT_ERRORS: Final = (LookupError, AttributeError, RuntimeError)
 
 class _Scope(NamedTuple):
     running: str | None = None
-    """The tenant of the handler, job or effect that is running."""
+    """The tenant of the function that is running."""
     chosen: str | None = None
     """The tenant of the innermost ``for_tenant`` block."""
 

@@ -25,7 +25,7 @@ class ThreadResources:
         self._sessions = sessions
         self.scoped = None if scoped is None else CallRegistry.install(scoped)
         self.call_context: Callable[[], AbstractContextManager[object]] | None = None
-        """Replaces a mutable context that all calls would inherit, such as that of Flask's command."""
+        """If set, each call gets a new context from it, and does not share that of Flask's command."""
 
     def list_engines(self) -> list[Engine]:
         """Return the application's engines of which a thread may hold a connection."""
@@ -37,7 +37,8 @@ class ThreadResources:
         bind = None if self._sessions is None else self._sessions.kw.get("bind")
         if bind is None or self.scoped is not None:
             return False
-        # An instance refers to its class. Holding all of `gc.get_objects()` could break other threads.
+        # The sessions are found as the referrers of their class. A list from `gc.get_objects()`
+        # would hold references that could break other threads.
         kinds = (scoped_session, async_scoped_session)
         factories = (
             item.session_factory for item in gc.get_referrers(*kinds) if type(item) in kinds
