@@ -11,17 +11,17 @@ from functools import partial
 from typing import Final
 
 MEASURE_S: Final = 1.0
-"""In a shorter time, a thread that computes may not get the GIL."""
+"""The shortest measurement. In less time, even a thread that computes may not get the GIL."""
 _THREAD_SHARE_MAX: Final = 0.01
-"""Of one core. It is low, because the threads that compute share the GIL."""
+"""A thread counts as waiting below this share of a core. It is low because of the shared GIL."""
 _PROCESS_SHARE_MAX: Final = 0.25
 
 
 class CpuUsage:
     """The CPU time that a thread uses from now on. Any thread may read it.
 
-    Without a clock for the thread, that of the whole process is an upper bound. That applies outside
-    Linux, and to a greenlet, which has the ``native_id`` of the caller.
+    If the thread has no clock of its own, the whole process's CPU time serves as an upper bound.
+    That is so outside Linux, and for a greenlet, whose ``native_id`` equals the caller's.
     """
 
     def __init__(self, native_id: int | None) -> None:

@@ -38,7 +38,7 @@ LOST_EVENTS: Final = "lost_events"
 SUBJECT: Final = "database"
 MARK_EVERY_S: Final = 15.0
 COPIED_US: Final = 60_000_000
-"""A backup may hold rows that are this much newer than its last mark. Workers mark more often."""
+"""A backup may hold rows up to this much newer than its last mark. See ``MARK_EVERY_S``."""
 FAILOVER_US: Final = 600_000_000
 """A promoted standby whose last commit is older than this is treated as a restored backup."""
 _POSITIONS_READ: Final = 1000
@@ -104,7 +104,7 @@ def check_for_restore(
     identity = lineage.read_identity(db.conn, stored, needs_timeline=needs_timeline)
     sidecar = lineage.sidecar_of(db.conn)
     in_file = None if sidecar is None else lineage.read_sidecar(sidecar)
-    # A restore that was recorded after a state was observed already accounts for that state.
+    # A state from before the last recorded restore is ignored, because that restore covers it.
     observed_states = [
         observed
         for observed in (in_memory, in_file)
@@ -148,7 +148,7 @@ def check_for_restore(
         is_paused = values["is_paused"] = lineage.has_pending(latest.restores)
     if identity != stored:
         values["identity"] = msgspec.json.encode(identity).decode()
-    # The counter never goes back, so that a later backup of the lost history is behind it too.
+    # The counter never decreases, so that restoring a backup of the lost history is detected too.
     marks = max([row.marks, *(observed.marks for observed in observed_states)])
     if is_marking:
         values |= {"marks": marks + 1, "marked_at": now_us}
@@ -167,7 +167,8 @@ def check_for_restore(
         sidecar=sidecar,
     )
     if loss is None and sidecar and in_file is None:
-        # Otherwise a crash right after the commit would look like a copied file.
+        # Writes the missing sidecar now. A crash right after the commit would otherwise leave none,
+        # and the database would look like a copied file.
         lineage.cache_state(db.context, msgspec.structs.replace(state, marks=row.marks))
     return CheckResult(state, is_new_restore=loss is not None)
 
@@ -233,7 +234,7 @@ def _is_declared_lossless(
 
 
 def _find_lossy_promotion(conn: Connection, observed: LineageState, now_us: int) -> _Loss | None:
-    """Overrule a promotion that another process has accepted, if this one saw a later commit."""
+    """Return a loss if a promotion that another process accepted lacks a commit seen here."""
     for promotion in switchovers.read_promotions(conn, now_us):
         if promotion.old_timeline == observed.timeline and promotion.marks < observed.marks:
             return _Loss("The promoted standby lacks a commit that this process saw", promotion)
@@ -271,7 +272,8 @@ def _record_restore(
     """Add a detected restore to the history. ``seen_us`` is when the old database was last seen."""
     promotion = loss.promotion
     is_failover = promotion is not None
-    # A process that kept running may have enqueued effects in the restored database already.
+    # Rows from after `seen_us` are not from the backup. A process that kept running may have
+    # enqueued them in the restored database.
     copied_until = row.marked_at + COPIED_US if seen_us is None else max(seen_us, row.marked_at)
     restore = new_restore(
         lost_from=promotion.lost_from if promotion else row.marked_at,
@@ -308,10 +310,10 @@ def _record_restore(
 def report_lost_events(db: AppConnection, restore: Restore) -> None:
     """Open an incident with the lost interval, if the application receives events from others.
 
-    Their senders have been acknowledged, so only an operator can have them sent again.
+    The senders have received an acknowledgement, so only an operator can make them send again.
     """
     topic = functions.c.topic
-    # The position in the event log is stored in this database, so its handlers catch up.
+    # The cursor in the event log was restored too, so the log's handlers catch up by themselves.
     is_external = topic.startswith("event/"), ~topic.startswith("event/aggregates/")
     if not db.conn.scalar(select(exists().where(*is_external))):
         return
@@ -383,7 +385,7 @@ def new_restore(*, lost_from: int, copied_until: int, now_us: int) -> Restore:
 
 
 def store_restores(db: AppConnection, restores: Sequence[Restore]) -> None:
-    """Replace the history of restores. A pending one pauses effects, and so does an announcement."""
+    """Replace the history of restores. A pending one or an announced switchover pauses effects."""
     is_announced = switchovers.read_announcement(db.conn) is not None
     db.conn.execute(
         update(lineage_row).values(
@@ -413,7 +415,8 @@ class RestoreWatcher(ConditionalLoop):
     def condition(self, parts: StatementParts) -> ColumnElement[bool]:
         """Return an SQL condition that the database has changed since the last check.
 
-        It also holds during an announcement, so that the counter reveals a standby that falls behind.
+        It is also true while a switchover is announced. The counter then keeps advancing, which
+        reveals a standby that falls behind.
         """
 
         def parameter(name: str) -> Any:

@@ -62,7 +62,7 @@ class _Usage(Generic[T]):
         """Store the list that ``decide(db, now_us, stored)`` returns, and return its other result."""
 
         def work(db: AppConnection) -> R:
-            while True:  # repeated only if another worker has made progress
+            while True:  # repeats if another worker has changed the value meanwhile
                 row: Any = self._read.execute(db, queue=scope).one()
                 now_us, old = row
                 items, result = decide(db, now_us, self._decoder.decode(old or "[]"))
@@ -92,7 +92,7 @@ def _build_swap(parts: StatementParts, column: Column[str]) -> Any:
 # --- Concurrency
 
 _RECHECK_MS: Final = 1000
-"""A worker that was denied a slot refills only its own slots for this long."""
+"""After a denial, a worker only reuses the slots that it already has, for this long."""
 _POLL_S: Final = 0.1
 
 
@@ -140,12 +140,12 @@ class ConcurrencyLimit:
         self._share_until_ms = 0.0
 
     def room(self) -> int:
-        """Return how many more slots are worth claiming tasks for now."""
+        """Return the number of slots that this worker can expect to get now."""
         slot_count = self._slots if self.wait_s() is None else self._share
         return max(0, slot_count - self._count_running())
 
     def wait_s(self) -> float | None:
-        """Return the seconds until it is worth asking for other workers' slots again, or ``None``."""
+        """Return the seconds until this worker may compete for more slots again, or ``None``."""
         wait_ms = self._share_until_ms - self._database.monotonic_ms()
         return wait_ms / 1000 if wait_ms > 0 else None
 
@@ -162,7 +162,7 @@ class ConcurrencyLimit:
     async def wait_for_slot(self, claim: Claim, *, wait_max_s: float) -> bool:
         """Take the next slot that becomes free, ahead of ``admit``. Return whether one did in time.
 
-        After ``False``, end the task's lease, which gives up its place.
+        After ``False``, the caller must end the task's lease, to give up its place in line.
         """
         for _ in range(int(wait_max_s / _POLL_S)):
             if await self._add_holders([claim], is_queuing=True):
@@ -274,7 +274,7 @@ class ConcurrencyLimits:
         )
 
     def wait_s(self) -> float | None:
-        """Return the seconds until it is worth asking for other workers' slots again, or ``None``."""
+        """Return the seconds until this worker may compete for more slots again, or ``None``."""
         return min(filter(None, (limit.wait_s() for limit in self.by_scope.values())), default=None)
 
     async def admit(self, claims: Sequence[Claim]) -> Sequence[Claim]:
@@ -308,7 +308,7 @@ The rest of ``MARGIN_US`` is for the network.
 
 
 class _Grant(msgspec.Struct, frozen=True, array_like=True):
-    """Calls that count against the limit until a time. They may be made once the earlier grants leave room."""
+    """Calls that count until ``until_us``. They may start once the earlier grants leave room."""
 
     id: UUID
     calls: int
@@ -327,7 +327,7 @@ class Permit:
     at_ms: float
     """The monotonic time at which it was granted or renewed."""
     wait_s: float = 0.0
-    """If positive, it is only a place in the line, and must be requested again after this time."""
+    """If positive, the permit is only a place in line. Request it again after this many seconds."""
 
 
 class NoPermitError(Exception):
@@ -354,7 +354,7 @@ class RateLimit:
         self._known_grants: list[tuple[float, int]] = []
         """The monotonic end and the calls of each grant, as of the last request."""
         self._late: list[tuple[UUID, float]] = []
-        """The grant and the monotonic time of each late call that still counts from its permit."""
+        """The grant and send time of each late call whose grant has not been extended yet."""
         self._extending = asyncio.Lock()
         self.is_stopping = False
 
@@ -417,7 +417,7 @@ class RateLimit:
     async def watching(self, permit: Permit) -> AsyncIterator[Callable[[], None]]:
         """Yield a function that any thread calls when it writes a permitted call's request.
 
-        Connecting, or a busy process, can delay one call more than the next. It then counts for longer.
+        A slow connect or a busy process can delay the request. The call then counts for longer.
         """
         loop = asyncio.get_running_loop()
         written = asyncio.Event()

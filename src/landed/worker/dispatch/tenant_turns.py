@@ -36,7 +36,7 @@ class TenantTurns:
     def __init__(self, queue: str) -> None:
         self._queue = queue
         self._last_tenant: dict[str, str] = {}
-        """For each function with a backlog, the tenant whose turn was last. It is empty before the first."""
+        """By function with a backlog, the tenant whose turn was last. ``""`` starts a new round."""
         self._oldest_first: set[str] = set()
         """The functions whose last claim was for tasks without a tenant."""
         self._turns: dict[str, list[str]] = {}
@@ -49,7 +49,8 @@ class TenantTurns:
     def skip(self, function: str, tenant: str, seconds: float) -> None:
         """Leave a tenant's tasks of a function in the queue for a time, however many they are.
 
-        They are the oldest, so the tenants that were served last fill the rest of each claim instead.
+        Those tasks would be the oldest. So during the skip, the rest of each claim is filled from the
+        tenants that were served last, and not from the oldest tasks.
         """
         self._skipped.setdefault(function, {})[tenant] = time.monotonic() + seconds
         self._last_tenant.setdefault(function, "")
@@ -105,7 +106,7 @@ class TenantTurns:
                 self._last_tenant.pop(function, None)
                 continue
             self._last_tenant.setdefault(function, "")
-            # Other functions may have taken the places of the last tenants, who are then next.
+            # If other functions filled the claim before the last planned tenants, those go next.
             planned = self._turns.get(function, [])
             served = {claim.row.tenant for claim in claims if claim.function == function}
             served_in_order = [tenant for tenant in planned if tenant in served]
@@ -144,7 +145,7 @@ class TenantTurns:
 def _build_tenants(parts: StatementParts) -> Select[*tuple[Any, ...]]:
     """Select the tenants after ``last`` that have tasks, and how many are due, up to ``size``.
 
-    Each takes two index probes. Each row also says whether the oldest due task has no tenant.
+    A tenant costs two index probes. Each row also shows whether the oldest due task has no tenant.
     """
     literal_one = literal_column("1", NUMBER)
     row = tasks.alias("next")

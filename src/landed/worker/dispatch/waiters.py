@@ -53,7 +53,7 @@ class _WaitingTask(_CompletionWaiter):
         self._woken = asyncio.Event()
 
     def wake(self) -> None:
-        with suppress(RuntimeError):  # it has just left, and its loop is closed
+        with suppress(RuntimeError):  # the waiter has left, and its event loop is closed
             self._loop.call_soon_threadsafe(self._woken.set)
 
     async def _wait_until_woken(self, timeout_s: float) -> None:
@@ -103,7 +103,9 @@ class Waiters:
             while waiter.is_waiting():
                 await self._query(find_unfinished)
                 if waiter.is_waiting():
-                    await blocking.sleep(DEBOUNCE_S)  # a busy worker would wake it continuously
+                    # This pause cannot be interrupted, because a busy worker sends wake-ups
+                    # continuously.
+                    await blocking.sleep(DEBOUNCE_S)
                     await waiter.sleep(self._choose_pause_s() - DEBOUNCE_S)
         finally:
             with self._lock:
