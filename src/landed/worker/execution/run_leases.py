@@ -31,16 +31,16 @@ from landed.worker.store import claims, incidents
 LEASE_US: Final = int(LEASE_S * 1_000_000)
 _RENEW_S: Final = LEASE_S / 3
 _SUSPECT_S: Final = 30.0
-"""How long after its last renewal a lease is first watched."""
+"""Other workers begin to watch a lease after this long without a renewal."""
 _WATCH_TIMEOUTS: Final = 1.5
-"""How long it is then watched, in timeouts of the database: 30 s by default.
+"""How long they then watch the lease, as a multiple of the database's timeout: 30 s by default.
 
 After an outage, a live worker may need one timeout to give up a silent connection.
 """
 
 
 class LeaseThread:
-    """Renews the leases of running functions, one of which may block the event loop. Thread-safe.
+    """Renews running functions' leases, even if one of them blocks the event loop. Thread-safe.
 
     Args:
         database: The worker's database.
@@ -55,7 +55,7 @@ class LeaseThread:
         self._emptied: Future[None] = Future()
 
     def add(self, claim: claims.Claim) -> None:
-        """Renew a lease, until ``remove`` has been called as often."""
+        """Renew a lease, until each call of ``add`` for it is matched by a call of ``remove``."""
         with self._mutex:
             if not self._claims:
                 self._emptied = Future()
@@ -76,7 +76,7 @@ class LeaseThread:
         while not is_emptied_within(_RENEW_S):
             renew = partial(claims.renew, claims=list(self._claims), lease_us=LEASE_US)
             try:
-                # Without a transaction, which a function that takes the GIL would keep open.
+                # No transaction is used, because it would stay open while a function holds the GIL.
                 self._database.transact_sync(renew, needs_transaction=False)
             except Exception as e:  # noqa: BLE001  # the next renewal follows
                 self._on_failure(e)
@@ -85,8 +85,8 @@ class LeaseThread:
 class Takeover(ConditionalLoop):
     """The worker loop that frees the started tasks of dead workers, so that they can be claimed again.
 
-    After an outage, the leases of live workers have expired too. So a lease must also stay unchanged
-    while this worker watches it, and can reach the database.
+    After an outage, the leases of live workers have expired too. So a task is freed only if its
+    lease stays unchanged for a further period, in which this worker can reach the database.
     """
 
     name = "takeover"
@@ -109,7 +109,7 @@ class Takeover(ConditionalLoop):
         is_watching = bool(await database.read(_find_silent_tasks))
         while is_watching:
             watched_since_s = time.monotonic() - _WATCH_TIMEOUTS * server.timeout_s
-            # On SQLite, this waits for a long transaction, which has also delayed the renewals.
+            # On SQLite, a long transaction delays the renewals, so `transact` waits for its end.
             silent = await database.transact(_find_silent_tasks)
             first_seen_s = {row: first_seen_s.get(row, time.monotonic()) for row in silent}
             lost = {
@@ -127,8 +127,8 @@ class Takeover(ConditionalLoop):
 
 def _has_missed_renewal(now_us: ColumnElement[int]) -> ColumnElement[bool]:
     is_silent = tasks.c.lease_until < now_us - int((_SUSPECT_S - LEASE_S) * 1_000_000)
-    # Without statistics, PostgreSQL assumes that IS NOT NULL matches most rows, and scans the backlog.
-    # 0.4.0 has stored random numbers in this range.
+    # With IS NOT NULL and no statistics, PostgreSQL would scan the backlog, so a range is used. It
+    # covers the random numbers that 0.4.0 stored.
     return tasks.c.run_lock.between(0, 1 << 62) & is_silent
 
 

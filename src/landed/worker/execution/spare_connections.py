@@ -20,7 +20,7 @@ _KEEP_S: Final = 2.0
 _CHECK_S: Final = 0.02
 """How often an empty pool is refilled, because a request may be waiting for a connection."""
 _RECHECK_S: Final = 0.001
-"""The same after a refill, because more requests may be waiting than the pool holds."""
+"""The interval after a refill, which is shorter because more requests may still be waiting."""
 
 
 class _Spare(NamedTuple):
@@ -28,14 +28,14 @@ class _Spare(NamedTuple):
     pool: Pool
     kept_at_s: float
     context: contextvars.Context
-    """That of its checkout, because the pool's listeners may read it, for example to reset a tenant."""
+    """The context variables of the checkout, which a pool listener may need to reset a tenant."""
 
 
 class SpareConnections:
     """Idle connections beyond the ``pool_size`` of the application's pool, which would close them.
 
-    Each goes back when the pool is empty, or after ``_KEEP_S``. A task takes its connection from the pool
-    and returns it there, so the pool's listeners and its reset run when the application expects them.
+    A spare returns to the pool when the pool is empty, or after ``_KEEP_S``. Tasks still take and
+    return connections through the pool, so its listeners and its reset run as the application expects.
     """
 
     def __init__(self) -> None:
@@ -48,8 +48,10 @@ class SpareConnections:
         if conn.closed or conn.invalidated or conn.in_transaction():
             return
         engine = conn.engine
-        with suppress(Exception):  # the task has committed
-            if _is_pool_full(conn):  # only once, because each ping gives a refill time to undo it
+        with suppress(Exception):  # the task has committed, so it must not fail now
+            # This takes one spare at most. A loop might not end, because `refill_pool` can run
+            # during each checkout's ping.
+            if _is_pool_full(conn):
                 pool = engine.pool
                 spare = _Spare(connect(engine), pool, time.monotonic(), contextvars.copy_context())
                 self._spares.append(spare)
@@ -60,7 +62,8 @@ class SpareConnections:
 
     def refill_pool(self) -> None:
         """Return as many connections as fit, if the pool is empty. Call this in a greenlet."""
-        # Any sooner, a request would find the pool full when it returns its own connection.
+        # Only an empty pool is refilled. A full pool would close the next connection that a request
+        # returns.
         pool = self._spares[-1].conn.engine.pool if self._spares else None
         if not isinstance(pool, QueuePool) or pool.checkedin():
             return
@@ -85,7 +88,7 @@ class SpareConnections:
 
 
 def _return_to_pool(spare: _Spare) -> None:
-    # Its task has ended, and an error must not fail another one.
+    # The spare's own task has ended, so an error here would fail an unrelated task.
     with suppress(Exception), deadline_for(spare.conn):
         if spare.pool is not spare.conn.engine.pool:  # `dispose` has replaced it
             spare.conn.detach()

@@ -14,7 +14,7 @@ from landed.db.tables import meta
 from landed.db.types import schema_on
 
 FROM_TEST_CLIENT: Final = ContextVar("landed_from_test_client", default=False)
-"""Whether FastAPI's ``TestClient`` sent the current request. Production code may import it too."""
+"""Whether FastAPI's ``TestClient`` sent the request. Its mere import does not prove a test."""
 _pools_with_tables: Final[WeakSet[Pool]] = WeakSet()
 
 
