@@ -1,7 +1,7 @@
 """Blocked tasks: those that wait for an earlier task with their order key, outside the indexes of claims.
 
-Triggers maintain ``is_blocked``, so a release that does not know it keeps it right. The mark never decides the
-order. A claim checks each task that it takes, and marks those that the triggers have missed.
+Triggers maintain ``is_blocked``, so it stays correct under a release that does not know the column. The mark
+never decides the order. A claim checks each task that it takes, and marks those that the triggers have missed.
 ``docs/development/worker.md`` describes the whole protocol.
 """
 
@@ -60,8 +60,8 @@ def consume_changes(db: AppConnection) -> int:
 def unblock_stranded(db: AppConnection, after: OrderKey) -> tuple[list[UUID], OrderKey]:
     """Check a page of order keys for blocked tasks that nothing would unblock, and unblock them.
 
-    Return those tasks, and the start of the next page. There are none unless rows were changed without
-    the triggers.
+    Return those tasks, and the start of the next page. Such tasks exist only if rows were changed
+    without the triggers.
     """
     place = tasks.c[(*_KEY, "order_seq")]
     start = tuple_(*(literal(value) for value in (*after, _LAST_SEQ)))
@@ -74,7 +74,7 @@ def unblock_stranded(db: AppConnection, after: OrderKey) -> tuple[list[UUID], Or
     first_seqs = {row[:3]: row.order_seq for row in reversed(page)}
     ids = [row.task_id for row in page if row.is_blocked and row.order_seq == first_seqs[row[:3]]]
     if ids:
-        # One statement sees a departure together with its change.
+        # One statement checks both, so it sees a predecessor's removal and its change row together.
         is_stranded = tasks.c.is_blocked & HAS_PREDECESSOR.is_not(True)
         if is_postgres(db.conn.dialect):
             is_stranded &= ~_may_have_change()

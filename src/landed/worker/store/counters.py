@@ -173,7 +173,7 @@ class ProcessCounters:
             if may_retry and not self._is_failing:
                 _LOG.warning("Landed's metrics could not be stored: %s", e)
             self._is_failing = True
-            # After a commit with an unknown outcome, a retry could count twice.
+            # If the commit's outcome is unknown, the counts are dropped, so none counts twice.
             if may_retry and (not isinstance(e, StorageError) or e.is_outcome_known):
                 with self._lock:
                     for key, (count, duration_us) in counts.items():

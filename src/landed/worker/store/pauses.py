@@ -1,7 +1,7 @@
 """Scopes, which name the work of a function, an API, a source, an outbox or a projection, and their pauses.
 
 A pause changes no task. Every claim returns the paused scopes, and each worker maps them to its own
-functions. A pause therefore also covers a handler that is deployed or renamed while it lasts.
+functions. A pause therefore also covers a function that is deployed or renamed while it lasts.
 """
 
 from __future__ import annotations

@@ -62,7 +62,7 @@ class CallMark(msgspec.Struct, frozen=True):
 
 
 class _MarkedState(msgspec.Struct):
-    """The mark within the JSON of a state. Any release that stores progress thereby removes it."""
+    """Reads the mark from a state's JSON. Progress is stored without it, which removes the mark."""
 
     mark: CallMark | None = None
 
@@ -105,7 +105,7 @@ class AppliedVersion(NamedTuple):
 
     version: int
     aggregate_id: str
-    """Stored because the log's entry for an erasure has only a hash of it."""
+    """The aggregate's id. It is stored because the log's entry for an erasure has only its hash."""
     tenant: str | None
 
 
@@ -244,7 +244,7 @@ def remove_page(db: AppConnection, name: str) -> bool:
     page = select(key).where(is_own).order_by(key).limit(REMOVED_AT_ONCE).correlate(None)
     deletion = delete(projection_versions).where(is_own, is_among(db.conn, key, page))
     if db.conn.execute(deletion).rowcount == REMOVED_AT_ONCE:
-        # If the projection returns after an interruption, it must start again, as after its removal.
+        # The cursor is reset, so that a projection that returns after a partial removal is rebuilt.
         advance(db, cursor, ProjectionState(), cursor.read_us)
         return True
     db.conn.execute(delete(projection_cursors).where(projection_cursors.c.name == name))

@@ -1,8 +1,9 @@
 """The stored functions of all releases: the topics that they subscribe to, and their display prefixes.
 
-During a rolling deploy, the process that stores an event or completes an effect may not have the code of every
-handler. Each process registers its handlers at startup, and every process enqueues work for all registered
-handlers. Only an operator removes a subscription, because a rollback looks the same as a deleted handler.
+A subscriber is a handler or a ``done`` function. During a rolling deploy, the process that stores an event or
+completes an effect may lack a subscriber's code. So each process registers its subscribers at startup, and
+enqueues work for all registered ones. Only an operator removes a subscription, because a rollback of the
+application looks the same as a deleted function.
 """
 
 from __future__ import annotations
@@ -23,13 +24,13 @@ _IS_SUBSCRIPTION: Final = functions.c.topic != ""
 
 
 class Subscription(NamedTuple):
-    """A record that a handler subscribes to an event type, or to an effect's completion."""
+    """A record that a function subscribes to an event type, or to an effect's completion."""
 
     topic: str
     function: str
     """The name under which its work is enqueued."""
     shared_name: str
-    """The name that all handlers of one function share."""
+    """The name that all subscriptions of one function share."""
     former_names: tuple[str, ...] = ()
     """Earlier values of ``shared_name``."""
 
@@ -43,7 +44,7 @@ def event_topic(source: str, type: str, version: str | None = None) -> str:
 
 
 def effect_topic(function: str) -> str:
-    """Return ``effect/TYPE``, the name under which callbacks subscribe to an effect's result."""
+    """Return ``effect/TYPE``, the name under which functions subscribe to an effect's result."""
     return f"effect/{function}"
 
 
@@ -54,9 +55,9 @@ def select_subscribers(topic: ColumnElement[str]) -> ColumnElement[Sequence[str]
 
 
 def register(conn: Connection, subscriptions: Iterable[Subscription]) -> None:
-    """Store this process's handler subscriptions, so that every process enqueues tasks for them.
+    """Store this process's subscriptions, so that every process enqueues tasks for them.
 
-    The subscriptions of other releases of the application are kept. A renamed handler is linked to
+    The subscriptions of other releases of the application are kept. A renamed function is linked to
     its former names, so that it runs only once per event while old and new releases are both
     deployed.
     """
@@ -83,9 +84,9 @@ def register(conn: Connection, subscriptions: Iterable[Subscription]) -> None:
 
 
 def remove(conn: Connection, name: str | None = None) -> list[str]:
-    """Delete a handler's event subscriptions, and return the names of the affected handlers.
+    """Delete a function's subscriptions, and return the names under which its work is enqueued.
 
-    ``name`` is the name of the handler or of its function. ``None`` deletes every subscription.
+    ``name`` is one of those names, or their shared name. ``None`` deletes every subscription.
     """
     statement = delete(functions).where(_IS_SUBSCRIPTION).returning(functions.c.function)
     if name is not None:
@@ -102,7 +103,7 @@ def find_stored_names(conn: Connection, shared_name: str) -> set[str]:
 
 
 def find_other_names(conn: Connection, shared_name: str) -> set[str]:
-    """Return the earlier and later names of a handler's function."""
+    """Return the earlier and later names of a function that has subscriptions."""
     own_lineage = select(functions.c.lineage).where(functions.c.shared_name == shared_name)
     names = select(functions.c.shared_name).where(
         functions.c.lineage.in_(own_lineage.correlate(None))
@@ -124,9 +125,9 @@ def handlers_by_type(conn: Connection, source: str) -> dict[str, list[str]]:
 
 
 class Subscribers:
-    """A lookup of the handlers that subscribe to given event types or effect results.
+    """A lookup of the functions that subscribe to given event types or effect results.
 
-    It includes handlers that exist only in other deployed releases of the application.
+    It includes functions that exist only in other deployed releases of the application.
     """
 
     def __init__(self, conn: Connection, topics: Collection[str]) -> None:
@@ -137,10 +138,10 @@ class Subscribers:
                 self._lineages.setdefault(row.topic, {})[row.function] = row.lineage
 
     def including(self, local: Sequence[str], *topics: str) -> tuple[str, ...]:
-        """Return the handler names in ``local``, followed by the other subscribers to ``topics``.
+        """Return the names in ``local``, followed by the other subscribers to ``topics``.
 
-        ``local`` lists this process's handlers. The other subscribers exist only in other deployed
-        releases of the application. A renamed handler appears once.
+        ``local`` lists this process's subscribers. The others exist only in other deployed
+        releases of the application. A renamed function appears once.
         """
         lineages: dict[str, str] = {}
         for topic in topics:
