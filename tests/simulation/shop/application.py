@@ -32,6 +32,7 @@ from landed import (
     ReceivedEvent,
     Rejected,
     Result,
+    Retry,
     Tenants,
     Tombstoned,
 )
@@ -58,6 +59,7 @@ _WORKING_S: Final = 0.5
 _INSERT: Final = text("INSERT INTO journal VALUES (:fact)")
 _TOUCH: Final = text("UPDATE journal SET fact = fact WHERE fact = :fact")
 """Its row count tells whether a transaction sees a fact. The simulated async driver returns no rows."""
+_ERRORS: Final = {one.__name__: one for one in (IndexError, KeyError, LookupError, OSError, Retry)}
 
 Calls = Generator[Any, Any, Any]
 tenant_var: Final[ContextVar[str | None]] = ContextVar("tenant", default=None)
@@ -137,6 +139,16 @@ def _define(name: str, body: Callable[..., Calls], parameters: dict[str, Any], *
 
 def _work(function: str, item: str) -> Work:
     return Work(function, tenant_var.get(), int(item[1:]))
+
+
+def _task_options(function: Function) -> dict[str, Any]:
+    """Return the options of a handler, job or ``done`` function, with classes for the names in ``retry_on``."""
+    options = dict(function.options)
+    if isinstance(names := options.get("retry_on"), str):
+        options["retry_on"] = _ERRORS[names]
+    elif names:
+        options["retry_on"] = tuple(_ERRORS[name] for name in names)
+    return options
 
 
 class _Sink:
@@ -336,8 +348,8 @@ class Shop:
     def _commit(self, db: Any, function: Function, work: Work, **details: Any) -> Calls:
         """Do what every handler, job and ``done`` function does."""
         self._history.refresh()
-        retries = function.options.get("retries")
-        fault = self._world.begin(work, retries=retries, is_atomic=function.is_atomic)
+        limits = {name: function.options.get(name) for name in ("retries", "retry_on")}
+        fault = self._world.begin(work, **limits, is_atomic=function.is_atomic)
         if function.is_atomic:
             if fault == "commit":
                 yield db.commit()
@@ -421,7 +433,7 @@ class Shop:
             work = _work(function.id, item_of(event))
             yield from self._commit(db, function, work, notice=event.headers.get("delivery"))
 
-        options, event = dict(function.options), ReceivedEvent
+        options, event = _task_options(function), ReceivedEvent
         if mode := options.get("when"):
             options["when"] = lambda event: event.object["mode"] == mode
             if function.is_strict:
@@ -492,7 +504,7 @@ class Shop:
             self.tasks[function.id] = self.landed.job(**options)(job)
         else:
             job = self._function(function, run, db=self._session, item=str, user=str)
-            self.tasks[function.id] = self.landed.job(**function.options)(job)
+            self.tasks[function.id] = self.landed.job(**_task_options(function))(job)
 
     def _add_done(self, function: Function) -> None:
         def done(result: Result, db: Any) -> Calls:
@@ -504,7 +516,7 @@ class Shop:
             yield from self._commit(db, function, work, effect=f"e{revision % 100}", **details)
 
         callback = self._function(function, done, result=Result, db=self._session)
-        self.tasks[function.id.replace("d", "e")].done(**function.options)(callback)
+        self.tasks[function.id.replace("d", "e")].done(**_task_options(function))(callback)
 
     def _add_outbox(self, function: Function) -> None:
         async def send(message: Any) -> Any:

@@ -13,6 +13,7 @@ from typing import Any, Final
 from tests.simulation.shop.conflicts import add_conflicts, add_top_ups
 from tests.simulation.shop.impatience import add_impatient_operator
 from tests.simulation.shop.interruptions import add_interruptions
+from tests.simulation.shop.named_errors import add_named_errors
 from tests.simulation.shop.outages import (
     add_database_outage,
     add_refused_repeats,
@@ -86,7 +87,8 @@ def generate(seed: int) -> Scenario:
     scenario = add_database_outage(add_refused_repeats(scenario))
     scenario = add_conflicts(add_superseded_writes(add_replayed_refusals(scenario)))
     scenario = add_failing_schedule(add_top_ups(add_impatient_operator(scenario)))
-    return add_interruptions(add_refusals(add_queue_and_waits(scenario)))
+    scenario = add_interruptions(add_refusals(add_queue_and_waits(scenario)))
+    return add_named_errors(scenario)
 
 
 def _add_batches(scenario: Scenario) -> Scenario:
