@@ -20,6 +20,7 @@ from tests.simulation.shop.outages import (
     add_replayed_refusals,
     add_superseded_writes,
 )
+from tests.simulation.shop.pollers import add_poller
 from tests.simulation.shop.queues import add_queue_and_waits
 from tests.simulation.shop.refusals import add_refusals
 from tests.simulation.shop.routine import add_routine_events, create_ordinary_day
@@ -88,7 +89,7 @@ def generate(seed: int) -> Scenario:
     scenario = add_conflicts(add_superseded_writes(add_replayed_refusals(scenario)))
     scenario = add_failing_schedule(add_top_ups(add_impatient_operator(scenario)))
     scenario = add_interruptions(add_refusals(add_queue_and_waits(scenario)))
-    return add_named_errors(scenario)
+    return add_poller(add_named_errors(scenario))
 
 
 def _add_batches(scenario: Scenario) -> Scenario:
