@@ -22,7 +22,7 @@ class EffectDefinition(Protocol):
     limits: FunctionLimits
     function: FunctionSpec
     api: Api | None
-    done_handlers: dict[str, Callable[..., object]]
+    done_functions: dict[str, Callable[..., object]]
 
     def held_back_for_s(self) -> float | None:
         """Return for how long overdue threads have held back all calls, or ``None`` if they do not."""
