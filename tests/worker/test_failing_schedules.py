@@ -243,3 +243,25 @@ def test_a_schedule_continues_after_the_worker_of_its_run_has_died(simulate, ato
         assert len(calls) == 4
 
     simulate(scenario)
+
+
+def test_a_tick_waits_for_a_run_that_has_started_late(simulate):
+    async def scenario(fleet: Fleet) -> None:
+        process, steps = Process(fleet), []
+        fleet.processes.append(process)
+
+        @process.landed.job(cron="* * * * *", atomic=False, timeout=200)
+        def sweep() -> None:
+            steps.append("start")
+            time.sleep(150)
+            steps.append("end")
+
+        await process.call(process.landed.start())
+        with process.sessions.begin() as db:
+            sweep.later(db, START)
+        await asyncio.sleep(300)
+        await process.call(process.start_worker(is_embedded=False))
+        await asyncio.sleep(155)
+        assert steps[:2] == ["start", "end"]
+
+    simulate(scenario)
