@@ -1,4 +1,4 @@
-"""The wheel of the previous release, and a deployment on each database."""
+"""The wheels of earlier releases, and a deployment on each database."""
 
 import subprocess
 import sys
@@ -11,11 +11,13 @@ from tests.support.sqlite import wal_url
 from tests.system.deployment.servers import Machine
 from tests.system.upgrade.deployment import ROOT, Deployment
 
+COMMITS = {"0.4.0": "ceaf1ec8", "0.5.0": "39935b06"}
 
-@pytest.fixture(scope="session")
-def old(tmp_path_factory) -> Path:
-    """The folder in which the wheel of 0.4.0 is installed."""
-    folder, commit = tmp_path_factory.mktemp("old"), "ceaf1ec8"
+
+@pytest.fixture(scope="session", params=COMMITS)
+def old(request, tmp_path_factory) -> Path:
+    """The folder in which the wheel of an earlier release is installed."""
+    folder, commit = tmp_path_factory.mktemp("old"), COMMITS[request.param]
     archive = ["git", "archive", "--prefix=landed/", "-o", folder / "landed.tar", commit]
     if subprocess.run(archive, cwd=ROOT, check=False, timeout=600).returncode:
         pytest.fail(

@@ -1,4 +1,4 @@
-"""The tables and the migration histories that the real 0.4.0 has created need no migration."""
+"""The tables and the migration histories that earlier releases have created need no migration."""
 
 import os
 import subprocess

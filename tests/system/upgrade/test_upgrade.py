@@ -1,4 +1,4 @@
-"""The upgrade rehearsal (``make test-upgrade``): real processes of 0.4.0 and of the working tree."""
+"""The upgrade rehearsal (``make test-upgrade``): real processes of an earlier release and of the working tree."""
 
 import threading
 from collections import defaultdict
