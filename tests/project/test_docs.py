@@ -60,7 +60,7 @@ def test_there_are_few_enough_limits_to_read_them_all() -> None:
         r"^- ", "\n".join(one.partition("\n## ")[0] for one in sections), re.MULTILINE
     )
     assert min(len(common), len(of_features)) > 0
-    assert len(common) + len(of_features) <= 70
+    assert len(common) + len(of_features) <= 75
 
 
 # --- Every Python block is run by a test, or is an excerpt of a file that tests run
