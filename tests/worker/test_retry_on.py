@@ -5,10 +5,13 @@ from __future__ import annotations
 import asyncio
 from typing import Any
 
+import flask
 import pytest
+from flask_sqlalchemy import SQLAlchemy
 from sqlalchemy.orm import Session
 
-from landed import ConfigurationError, Retry, Snooze
+from landed import ConfigurationError, Landed, Retry, Snooze
+from landed.flask import init_app
 from tests.support.async_drivers import EACH_WAY
 from tests.support.databases import on_sqlite
 from tests.support.sample_app import SampleApp
@@ -100,6 +103,25 @@ async def test_snooze_waits_and_an_operator_can_retry_an_error_that_is_not_named
         assert (errors, (await mail.get(1)).state) == ([], "parked")
         await app.resolve(incident, "retry")
         assert (await mail.get(1)).state == "done"
+
+
+def test_a_flask_job_is_retried_only_after_its_named_error(app_db):
+    app = flask.Flask("shop")
+    app.config["SQLALCHEMY_DATABASE_URI"] = app_db.url
+    landed, errors = Landed("tests", db := SQLAlchemy(app)), [None, KeyError(), ConnectionError()]
+
+    @landed.job(atomic=False, retry_on=ConnectionError, backoff=0)
+    def mail() -> None:
+        raise errors.pop()
+
+    init_app(landed, app)
+    with app.app_context():
+        mail.later(db.session)
+        db.session.commit()
+    app.test_cli_runner().invoke(args=["landed", "worker", "--once"])
+    with app.app_context():
+        db.engine.dispose()
+    assert (errors, len(app_db.incidents())) == ([None], 1)
 
 
 @on_sqlite
