@@ -130,10 +130,11 @@ async def test_the_retries_of_a_job_that_always_fails_after_its_timeout_end(app_
         for runs, delay in enumerate([HOUR] * 10 + [2 * DAY] * 2, 1):
             app_db.age_tasks(delay)
             await app.work()  # returns when the job is overdue
-            kinds = [incident["kind"] for incident in await app.incidents()]
+            (incident,) = await app.incidents()
             may_end.release()
             await until(lambda runs=runs: export.get_sync(1).failures == runs)
-            assert kinds == ["task_overdue" if runs <= 10 else "failing"]
+            assert incident["kind"] == ("task_overdue" if runs <= 10 else "failing")
+            assert "restart" in incident["description"] + incident["error"]["text"]
         assert (await export.get(1)).state == "parked"
 
 
