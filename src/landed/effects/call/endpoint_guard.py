@@ -15,6 +15,7 @@ from landed._internal.config import HIDDEN
 from landed._internal.fingerprint import digest_parts
 from landed.effects.network.transport import parse_url
 from landed.effects.rules.contracts import Contract
+from landed.effects.rules.states import AttemptOutcome
 from landed.effects.store.records import EffectView
 
 _WORD: Final = re.compile(r"[a-z_.-]{0,24}|v[0-9]{1,2}")
@@ -44,6 +45,8 @@ class EndpointGuard:
             contract.is_same_key_safe and contract.ambiguity != "duplicates_tolerated"
         )
         self._write: tuple[httpx.Request, str] | None = None
+        self.read_outcome: AttemptOutcome | None = None
+        """The outcome of the attempt's last request, if that was a read. It is set when the attempt ends."""
 
     def admit(self, request: httpx.Request, base_url: str) -> bool:
         """Record a write, and return ``False`` if an earlier one may have been executed elsewhere."""
