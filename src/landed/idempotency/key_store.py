@@ -70,6 +70,7 @@ Work = Callable[[Connection], T]
 
 _ERASE_EVERY: Final = 256
 """One in so many calls erases expired responses, so that an application needs no worker for that."""
+_CHECK_TABLES_S: Final = 5.0
 _ERASED_MAX: Final = 1_000
 """Responses that are erased in one transaction."""
 _PATH_MAX: Final = 500
@@ -395,8 +396,10 @@ class KeyStore:
 
         An unreachable database is not an error here, because the first request checks again.
         """
-        with suppress(DBAPIError, OSError):
-            await self._run_on_application_engine(check_tables)
+        with suppress(DBAPIError, OSError):  # the latter includes the timeout
+            # The application's engine may wait minutes for a silent server, and no request is served meanwhile.
+            async with asyncio.timeout(_CHECK_TABLES_S):
+                await self._run_on_application_engine(check_tables)
 
     # --- Expiry
 
