@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import functools
-from collections.abc import Iterable
+from collections.abc import Awaitable, Callable, Iterable
 from itertools import chain, islice
 from typing import Any
 
 import flask
 from jinja2 import TemplateNotFound
 from werkzeug.datastructures import Headers
+from werkzeug.wrappers import Response
 from werkzeug.wsgi import ClosingIterator
 
 from landed._internal.errors import PROBLEM_TYPE, KeyProblem, Problem
@@ -67,9 +68,27 @@ def problem_response(problem: Problem) -> Any:
     return respond(page, status, headers, mimetype="text/html")
 
 
+class _FlaskAttempt(RequestAttempt):
+    """An attempt that recognizes the view's ``send_file``, before Flask-Compress removes its length."""
+
+    is_file = False
+
+    def call_sync(self, function: Callable[[], Any]) -> Any:
+        return self._inspect(super().call_sync(function))
+
+    async def call(self, function: Callable[[], Awaitable[Any]]) -> Any:
+        return self._inspect(await super().call(function))
+
+    def _inspect(self, returned: Any) -> Any:
+        response = returned[0] if isinstance(returned, tuple) and returned else returned
+        if isinstance(response, Response):
+            self.is_file = response.direct_passthrough and response.content_length is not None
+        return returned
+
+
 def _serve(app: Any, environ: dict[str, Any], start_response: Any) -> Iterable[bytes]:
     """Store the response after all application code has run, including the teardown functions."""
-    attempt = RequestAttempt()
+    attempt = _FlaskAttempt()
     environ[ATTEMPT] = attempt
     record_body(environ)
     length: int | None = None
@@ -106,14 +125,15 @@ def _serve(app: Any, environ: dict[str, Any], start_response: Any) -> Iterable[b
             else:
                 response = flask.Response(replay.body, replay.status_code, list(replay.headers))
                 body = ClosingIterator(response(environ, start_response), close)
+        elif length is None and attempt.keeps_key and attempt.is_file:
+            body = ClosingIterator(attempt.record_file(body), close)
         elif length is None and attempt.keeps_key:
             is_streaming = True
             body = ClosingIterator(attempt.record_stream(body), [close, attempt.finish_sync])
         elif length is None or length > STORED_BYTES_MAX:
             attempt.record_body(None, is_last=True)
         else:
-            content = b"".join(body)
-            attempt.record_body(content, is_last=True)
+            attempt.record_body(content := b"".join(body), is_last=True)
             body = ClosingIterator([content], close)
     except BaseException as e:
         attempt.record_error(e)
