@@ -26,4 +26,5 @@ def test_migrate_says_that_it_waits_for_another_migration(empty_postgres):
             finally:
                 conn.commit()
             assert waiting.wait(60) == 0
-    assert "waiting" not in forked.run(command, check=True, timeout=60, **pipes).stdout
+    alone = forked.run(command, timeout=60)
+    assert (alone.returncode, alone.stderr) == (0, "")

@@ -430,12 +430,19 @@ def test_a_replacement_that_cannot_import_the_application_ends_the_command(servi
     assert has_exited(second)
 
 
-def test_a_replacement_is_retried_while_the_database_rejects_logins(service, postgres_place):
+def test_a_replacement_waits_during_an_outage_and_is_retried_after_a_rejection(
+    service, postgres_place
+):
     [child] = service.serve(*WORKER, "--processes", "1")
-    statement = f'ALTER DATABASE "{create_engine(service.url).url.database}" ALLOW_CONNECTIONS'
-    postgres_place.cluster.execute(f"{statement} false")
+    name, execute = create_engine(service.url).url.database, postgres_place.cluster.execute
+    execute(f'ALTER DATABASE "{name}" ALLOW_CONNECTIONS false')
     os.kill(child, signal.SIGKILL)
-    service.wait_for_events("process.exited", 2)
+    wait_for("the wait", lambda: "Landed waits for the database" in service.log())
     assert [service.get(path).status_code for path in ("/readyz", "/healthz")] == [503, 200]
-    postgres_place.cluster.execute(f"{statement} true")
+    assert len(service.list_events("process.exited")) == 1
+    execute(f"SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = '{name}'")
+    execute(f'ALTER DATABASE "{name}" RENAME TO "{name}_missing"')
+    service.wait_for_events("process.exited", 2)
+    execute(f'ALTER DATABASE "{name}_missing" RENAME TO "{name}"')
+    execute(f'ALTER DATABASE "{name}" ALLOW_CONNECTIONS true')
     service.wait_for_status("/readyz", 200)
