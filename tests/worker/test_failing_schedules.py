@@ -245,6 +245,7 @@ def test_a_schedule_continues_after_the_worker_of_its_run_has_died(simulate, ato
     simulate(scenario)
 
 
+@pytest.mark.parametrize("simulate", ["postgres"], indirect=True)  # SQLite runs one at a time
 def test_a_tick_waits_for_a_run_that_has_started_late(simulate):
     async def scenario(fleet: Fleet) -> None:
         process, steps = Process(fleet), []
