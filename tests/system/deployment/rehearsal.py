@@ -124,14 +124,9 @@ class Rehearsal:
         command = f"{self.stack.landed} worker --grace 30 --admin 127.0.0.1:0 {options}"
         worker = self._start("worker", command)
 
-        def find_url() -> re.Match[str] | None:
-            nonlocal worker
-            # As under a supervisor. The sessions of lost workers can fill the pooler for a while.
-            if worker.popen.poll() and "Cannot reach the database" in worker.log.read_text():
-                worker = self._start("worker", command)
-            return re.search(r"(http://\S+)/metrics", worker.log.read_text())
-
-        self.worker_url = wait_for("a worker", find_url)[1]
+        # Its port opens before its startup, which waits while the sessions of lost workers fill the pooler.
+        wait_for("a worker", lambda: "working for" in worker.output())
+        self.worker_url = re.findall(r"(http://\S+)/metrics", worker.output())[0]
         return worker
 
     def _start(self, name: str, command: str, **options: object) -> Process:
