@@ -6,7 +6,7 @@ import asyncio
 import copy
 import logging
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager, suppress
+from contextlib import AsyncExitStack, contextmanager, suppress
 from datetime import timedelta
 from functools import partial
 from itertools import count
@@ -29,7 +29,7 @@ from landed._internal.fingerprint import digest_parts, keyed_digest
 from landed._internal.idempotency_key import key_in_path
 from landed._internal.keys import load_digest_key
 from landed._internal.process import cached_property
-from landed.db.connection import AppConnection, is_outage, is_retryable
+from landed.db.connection import AppConnection, connecting, is_outage, is_retryable
 from landed.db.deadlines import Deadline, deadline_for
 from landed.db.engines import sync_engine_of
 from landed.db.journal import explain_lock
@@ -396,10 +396,13 @@ class KeyStore:
 
         An unreachable database is not an error here, because the first request checks again.
         """
-        with suppress(DBAPIError, OSError):  # the latter includes the timeout
+        try:
             # The application's engine may wait minutes for a silent server, and no request is served meanwhile.
             async with asyncio.timeout(_CHECK_TABLES_S):
                 await self._run_on_application_engine(check_tables)
+        except (DBAPIError, OSError, StorageError) as e:  # OSError includes the timeout
+            if isinstance(e, StorageError) and not is_outage(e):
+                raise
 
     # --- Expiry
 
@@ -431,7 +434,9 @@ class KeyStore:
         engine = self._bind
         if isinstance(engine, AsyncEngine):
             with Deadline(engine.sync_engine):
-                async with engine.begin() as conn:
+                async with AsyncExitStack() as stack:
+                    with connecting(engine.sync_engine):
+                        conn = await stack.enter_async_context(engine.begin())
                     return await conn.run_sync(work)
         if not isinstance(engine, Engine):
             return None
