@@ -1,7 +1,6 @@
 """The example for SQS and the guide to Sentry, with the real SDKs against local servers."""
 
 import asyncio
-import gzip
 import json
 import os
 import socket
@@ -10,6 +9,7 @@ import sys
 import threading
 from datetime import UTC, datetime
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from importlib import import_module
 
 import pytest
 from sqlalchemy import create_engine
@@ -159,7 +159,11 @@ def test_failures_and_incidents_of_a_worker_reach_sentry(tmp_path):
     class Sentry(BaseHTTPRequestHandler):
         def do_POST(self):
             body = self.rfile.read(int(self.headers["content-length"]))
-            bodies.append(gzip.decompress(body) if self.headers["content-encoding"] else body)
+            if encoding := self.headers[
+                "content-encoding"
+            ]:  # Sentry prefers Brotli if it is installed
+                body = import_module({"br": "brotli"}.get(encoding, encoding)).decompress(body)
+            bodies.append(body)
             self.send_response(200)
             self.end_headers()
 
