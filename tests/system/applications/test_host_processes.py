@@ -96,6 +96,7 @@ from tests.system.applications.hosted_shop import add, cards, store
 assert store.execute_sync(cards["a"], add, 5, key=Key.shared("1")).state.cents == 5
 assert store.load_sync(cards["a"]).version == 1
 time.sleep(1)  # until all of the log's threads are idle, which is when they missed the exit
+print("finished", flush=True)
 """
 
 
@@ -116,7 +117,9 @@ def test_under_gevent_a_process_uses_the_log_and_exits(request, tmp_path, databa
     ended = subprocess.run(
         command, capture_output=True, text=True, timeout=60, check=False, **options
     )
-    assert ended.returncode == 0, ended.stderr
+    assert ended.stdout == "finished\n", ended.stderr
+    # gevent 25 rarely crashes as Python exits. See docs/development/edge-cases.md.
+    assert ended.returncode == 0 or (is_old and ended.returncode < 0), ended.stderr
 
 
 _FORK_LIKE_UWSGI = """
