@@ -210,6 +210,17 @@ for kind, body, status in (
 ):
     assert http.post("events", content=body, headers={"content-type": kind}).status_code == status
 
+if framework != "fastapi":  # there, a client that leaves sees no response
+    # After `upload_unreadable`, a device would give up on its event.
+    headers = {"content-type": "application/json", "content-length": str(len(forged))}
+    assert (
+        http.post("events", content=forged[:-1], headers=headers).json()["code"]
+        == "incomplete_body"
+    )
+    headers = {"content-type": "application/json"}
+    chunked = http.post("events", content=iter([forged.encode()]), headers=headers)
+    assert chunked.json()["code"] == "hidden_body"
+
 for status in 401, 429, 503, 404:
     errors.append(build_http_error(status))
     body = forged.replace("gift", "other")

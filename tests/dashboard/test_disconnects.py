@@ -7,6 +7,7 @@ from typing import Any, cast
 
 import pytest
 from starlette.exceptions import HTTPException
+from starlette.requests import Request
 
 from landed import Operator
 from landed.dashboard import Dashboard
@@ -47,7 +48,7 @@ async def test_a_disconnect_while_reading_an_idempotent_requests_body_raises_an_
         return {"type": "http.disconnect"}
 
     async def app(*_: object) -> None:
-        await attempt.read_prefix()
+        await attempt.await_body(Request(scope, receive))
 
     scope = {"type": "http", "headers": [(b"idempotency-key", b"k")]}
     attempt = AsgiAttempt(scope, receive, None)

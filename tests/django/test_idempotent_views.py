@@ -22,6 +22,17 @@ def test_django_views_give_the_same_responses_as_other_frameworks(database, requ
             "postgresql:", "postgresql+psycopg:"
         )
     files = HERE.parent / "idempotency/test_requests.py", HERE / "view_cases.py"
+    run_on_django(files, url, request, tmp_path)
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(600)  # a whole suite
+def test_django_reads_bodies_as_other_frameworks_do(request, tmp_path):
+    files = [HERE.parent / "idempotency/test_bodies.py"]
+    run_on_django(files, wal_url(tmp_path / "shop.db"), request, tmp_path)
+
+
+def run_on_django(files, url, request, tmp_path):
     command = [
         sys.executable,
         "-m",

@@ -10,7 +10,7 @@ from landed.idempotency.keys import KeyedRequest, RequestIdentity, create_key
 def request_key(key: str, content: object = None, caller: str = "7") -> Key:
     """Return the key that a request with this content would have."""
     identity = RequestIdentity(caller, caller, key, None, None)
-    return create_key(KeyedRequest(identity, repr(content).encode(), "POST /", "/"))
+    return create_key(KeyedRequest(identity, (repr(content).encode(),), "POST /", "/"))
 
 
 def run_keyed(landed: Landed, function: Any, key: str, **arguments: Any) -> Any:

@@ -108,9 +108,13 @@ def join_parts(parts: Iterable[bytes]) -> bytes:
     return b"".join([len(part).to_bytes(8, "big") + part for part in parts])
 
 
-def digest_parts(*parts: bytes) -> bytes:
+def digest_parts(*parts: bytes | bytearray) -> bytes:
     """Return one SHA-256 digest of several byte strings, each prefixed with its length."""
-    return hashlib.sha256(join_parts(parts)).digest()
+    digest = hashlib.sha256()
+    for part in parts:  # `join_parts` would copy each of them twice
+        digest.update(len(part).to_bytes(8, "big"))
+        digest.update(part)
+    return digest.digest()
 
 
 def digest_file(file: IO[bytes]) -> bytes:

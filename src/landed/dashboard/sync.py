@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import logging
 from collections.abc import Callable, MutableMapping
 from http import HTTPStatus
@@ -9,6 +10,7 @@ from typing import Any, Final, Literal, NamedTuple
 
 from sqlalchemy.ext.asyncio import async_sessionmaker
 
+from landed._internal.bodies import BodyError, ReadBody
 from landed._internal.errors import ConfigurationError
 from landed._internal.process import run_coroutine
 from landed._internal.replies import NOT_READY
@@ -31,14 +33,14 @@ class HttpRequest(NamedTuple):
         path: The URL path after the mount point, such as ``stripe`` or ``api/incidents``.
         query: The raw query string, without ``?``.
         headers: The request's headers.
-        read: ``read(n)`` returns up to ``n`` bytes of the body, or ``b""`` at its end.
+        read_body: Returns the body, given a size limit in bytes.
     """
 
     method: str
     path: str
     query: str
     headers: RequestHeaders
-    read: Callable[[int], bytes]
+    read_body: ReadBody
 
 
 def respond(
@@ -60,7 +62,9 @@ def respond(
     path = request.path.strip("/")
     if path in intake.sources and only != "dashboard":
         source = intake.sources[path]
-        return source.respond_sync(request.method, request.headers, request.query, request.read)
+        return source.respond_sync(
+            request.method, request.headers, request.query, request.read_body
+        )
     if is_monitoring(path, only):
         headers = {name.lower(): value for name, value in request.headers.items()}
         authorization = headers.get("authorization", "")
@@ -77,15 +81,17 @@ def respond(
     if path == "api/live" and request.method in METHODS:
         return _POLL
     user = None if is_static(path) else actor()
-    body = bytearray()
-    while chunk := request.read(BODY_BYTES_MAX - len(body)):
-        body += chunk
+    try:
+        body = request.read_body(BODY_BYTES_MAX) if request.method == "POST" else b""
+    except BodyError as e:
+        document = json.dumps({"title": str(e)}).encode()
+        return WebhookResponse(400, {"content-type": "application/json"}, document)
 
     async def auth(_request: object) -> object:
         return user
 
     dashboard = Dashboard(intake, auth=auth, only="dashboard")
-    coroutine = _call_asgi(dashboard, request, bytes(body))
+    coroutine = _call_asgi(dashboard, request, body)
     if isinstance(intake.runtime.sessions, async_sessionmaker):  # a dry run calls async handlers
         return run_coroutine(coroutine)
     return intake.runtime.block_on(coroutine)

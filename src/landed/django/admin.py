@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from functools import partial
 from typing import Any, Final
 
 from django.conf import settings
@@ -19,6 +20,7 @@ from landed._internal.operators import Operator
 from landed.dashboard import sync
 from landed.django.models import Incident
 from landed.django.urls import without_atomic_requests
+from landed.frameworks.django.bodies import read_body
 from landed.frameworks.django.runtime import applications
 
 _COMMAND: Final = re.compile(
@@ -73,7 +75,7 @@ class IncidentAdmin(admin.ModelAdmin):  # type: ignore[misc]
         headers = {name: value for name, value in request.headers.items() if name != "Origin"}
         result = sync.respond(
             dashboards[int(number)].intake,
-            sync.HttpRequest(request.method, rest, query, headers, request.read),
+            sync.HttpRequest(request.method, rest, query, headers, partial(read_body, request)),
             actor=lambda: Operator(str(request.user.get_username()), read_only=is_read_only),
             only="dashboard",
         )

@@ -201,15 +201,17 @@ class KeyStore:
         """Return the reservation of a request's key. The application may read the tenant from ``db``."""
         identity = request.identity
         tenant = self.find_tenant("An idempotency key", db)
+        fingerprint, *former_fingerprints = map(self.protect, request.fingerprints)
         operation = KeyedOperation(
             scope_of(self.name, identity.caller, tenant),
             identity.key,
-            self.protect(request.fingerprint),
+            fingerprint,
             route=to_storable(request.route),
             path=to_storable(request.path[:_PATH_MAX]),
             caller=to_storable(identity.label),
             tenant=tenant,
             expires_us=identity.expires_us,
+            former_fingerprints=tuple(former_fingerprints),
         )
         return KeyReservation(operation, self.timing, is_repeatable=is_repeatable)
 

@@ -145,7 +145,8 @@ class KeyedRequest(NamedTuple):
     """A request with an idempotency key."""
 
     identity: RequestIdentity
-    fingerprint: bytes
+    fingerprints: tuple[bytes, ...]
+    """The one to store, followed by any that an older release stored for the same request."""
     route: str
     """The method and the route's template, such as ``POST /orders/{id}``."""
     path: str
@@ -177,7 +178,7 @@ def mint_request(
         KeyProblem: The request has no caller (401), or another header is invalid (400).
     """
     identity = identify(caller, [*headers, (HEADER, str(uuid4()))])
-    return KeyedRequest(identity, digest_parts(identity.key.encode()), route, path)
+    return KeyedRequest(identity, (digest_parts(identity.key.encode()),), route, path)
 
 
 def create_key(request: KeyedRequest) -> Key:
@@ -229,7 +230,7 @@ def bind_call(key: Key, function: Callable[..., Any], arguments: object) -> byte
             "work in one call."
         )
     key._call = call_digest
-    return key._request.fingerprint
+    return key._request.fingerprints[0]
 
 
 def mark_decided(key: Key) -> None:

@@ -305,7 +305,9 @@ class _Handler(BaseHTTPRequestHandler):
     def do_POST(self) -> None:
         length = int(self.headers.get("content-length", 0))
         body = self.rfile.read(length)
-        if len(body) < length:  # the client disconnected during the request
+        if "transfer-encoding" in self.headers:  # http.server cannot decode a chunked body
+            self._respond(411)
+        elif len(body) < length:  # the client disconnected during the request
             self._reset()
         elif self.path.endswith("/tombstone"):
             self._tombstone()

@@ -10,23 +10,25 @@ from django.urls import path
 from django.views.decorators.http import require_POST, require_safe
 
 from landed._internal.blocking import run_blocking
-from landed.aggregates.gateway.responses import GatewayReply, Receive, read_stream, serve_file
+from landed.aggregates.gateway.responses import GatewayReply, Receive, serve_file
 from landed.django.urls import exempt_view
+from landed.frameworks.django.bodies import read_body
 from landed.idempotency.once import Caller
+from landed.log.offline.protocol import BODY_BYTES_MAX
 
 
 def build_urls(caller: Caller, receive: Receive, *, login_required: bool) -> list[Any]:
     """Return the gateway's routes. They prevent CSRF themselves, and the scripts are public."""
 
     def upload(request: HttpRequest, **_prefix: object) -> HttpResponse:
-        async def read_body() -> bytes:
-            return read_stream(request.read)
+        async def read() -> bytes:
+            return read_body(request, BODY_BYTES_MAX)
 
         if login_required and _lacks_api_login(request):
             user = None
         else:
             user = caller(request) if callable(caller) else caller
-        return _respond(run_blocking(receive(user, request.headers, read_body)))
+        return _respond(run_blocking(receive(user, request.headers, read)))
 
     def script(request: HttpRequest, script: str, **_prefix: object) -> HttpResponse:
         return _respond(serve_file(f"{script}.js", request.headers))

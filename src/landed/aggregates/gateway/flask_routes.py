@@ -7,9 +7,11 @@ from typing import Any
 import flask
 
 from landed._internal.blocking import run_blocking
-from landed.aggregates.gateway.responses import Receive, read_stream, serve_file
+from landed.aggregates.gateway.responses import Receive, serve_file
+from landed.frameworks.flask.bodies import read_body
 from landed.frameworks.flask.keys import resolve_caller
 from landed.idempotency.once import Caller
+from landed.log.offline.protocol import BODY_BYTES_MAX
 
 
 def build_blueprint(caller: Caller, receive: Receive) -> Any:
@@ -39,6 +41,4 @@ def build_blueprint(caller: Caller, receive: Receive) -> Any:
 
 
 async def _read_body() -> bytes:
-    if flask.request.content_length is None:
-        return read_stream(flask.request.stream.read)
-    return bytes(flask.request.get_data())  # the application may have read the stream already
+    return read_body(BODY_BYTES_MAX)

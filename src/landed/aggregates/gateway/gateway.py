@@ -15,6 +15,7 @@ from typing import Any, Final, TypeVar
 import msgspec
 
 from landed._internal import blocking
+from landed._internal.bodies import BodyError
 from landed._internal.config import log_exception
 from landed._internal.errors import (
     PROBLEM_TYPE,
@@ -165,7 +166,11 @@ class Gateway:
             raise Problem("unsupported_media_type", detail, status=415)
         if _exceeds_limit(headers):
             raise _build_too_large_error()
-        body = await read_body()
+        try:
+            body = await read_body()
+        except BodyError as error:
+            # Not `upload_unreadable`, after which a client gives up on its event.
+            raise Problem(error.code, str(error), status=400) from None
         if len(body) > BODY_BYTES_MAX:
             raise _build_too_large_error()
         try:

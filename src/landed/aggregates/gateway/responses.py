@@ -10,8 +10,6 @@ from collections.abc import Awaitable, Callable, Coroutine
 from importlib import resources
 from typing import Any, Final, NamedTuple, Protocol
 
-from landed.log.offline.protocol import BODY_BYTES_MAX
-
 _COMMENTS: Final = re.compile(r"/\*\*.*?(?:\*/|\Z)|^ *//[^\n]*\n|^ +", re.DOTALL | re.MULTILINE)
 """Comments and indentation are stripped to reduce the download size."""
 
@@ -35,17 +33,6 @@ Receive = Callable[
     [Any, Headers, Callable[[], Awaitable[bytes]]], Coroutine[Any, Any, GatewayReply]
 ]
 """Handles an upload. It takes the caller, the headers, and a function that reads the body."""
-
-
-def read_stream(read: Callable[[int], bytes]) -> bytes:
-    """Return a blocking stream's content. Stop reading once it exceeds the limit of a body."""
-    body = bytearray()
-    while len(body) <= BODY_BYTES_MAX:
-        chunk = read(BODY_BYTES_MAX + 1 - len(body))
-        if not chunk:
-            break
-        body += chunk
-    return bytes(body)
 
 
 class _File(NamedTuple):

@@ -134,10 +134,11 @@ async def _read_request(request: Request, attempt: AsgiAttempt, user: object) ->
     path = scope["path"]
     query = scope["query_string"].decode("latin-1")
     host, content_type, length = (request.headers.get(name, "") for name in _HASHED)
-    fingerprint = hash_request(
-        method, host, path, query, content_type, await attempt.read_prefix(), length
+    prefix, upload_digest = await attempt.await_body(request)
+    fingerprints = hash_request(
+        method, host, path, query, content_type, prefix, length, upload_digest
     )
-    return KeyedRequest(identity, fingerprint, f"{method} {_name_route(request)}", path)
+    return KeyedRequest(identity, fingerprints, f"{method} {_name_route(request)}", path)
 
 
 def _name_route(request: Request) -> str:

@@ -24,7 +24,7 @@ def install(app: flask.Flask) -> None:
     """Add the middleware and the error handler, and check the routes at the first request."""
     check = functools.cache(lambda: check_order(app.view_functions.values()))
     app.before_request(lambda: check())  # noqa: PLW0108  # Flask needs a plain function
-    app.wsgi_app = functools.partial(_serve, app.wsgi_app)
+    app.wsgi_app = functools.partial(_serve_recorded, app, app.wsgi_app)
     flask.got_request_exception.connect(_record_error, app)
     if Problem not in app.error_handler_spec[None][None]:
         app.register_error_handler(Problem, problem_response)
@@ -39,14 +39,14 @@ def _record_error(_app: flask.Flask, exception: BaseException, **_: Any) -> None
 def begin(route: Route) -> RequestAttempt | None:
     """Reserve the current request's key or abort. Return its attempt, or ``None`` if it needs no reservation."""
     attempt = current_attempt()
-    if attempt.needs_reservation(route, flask.request.method, has_key):
-        try:
-            attempt.reserve_sync(route, read_request(route.caller))
-        except KeyProblem as problem:
-            # Not returned, because a decorator such as `marshal_with` would turn it into a 200.
-            flask.abort(problem_response(problem))
-        return attempt
-    return None
+    try:
+        if not attempt.needs_reservation(route, flask.request.method, has_key):
+            return None
+        attempt.reserve_sync(route, read_request(route.caller))
+    except KeyProblem as problem:
+        # Not returned, because a decorator such as `marshal_with` would turn it into a 200.
+        flask.abort(problem_response(problem))
+    return attempt
 
 
 def problem_response(problem: Problem) -> Any:
@@ -86,11 +86,25 @@ class _FlaskAttempt(RequestAttempt):
         return returned
 
 
+def _serve_recorded(
+    flask_app: flask.Flask, app: Any, environ: dict[str, Any], start_response: Any
+) -> Iterable[bytes]:
+    """Record the request's body, and delete its temporary file after the response, which may stream it."""
+    stream = record_body(flask_app, environ)
+    if stream is None:
+        return _serve(app, environ, start_response)
+    try:
+        body = _serve(app, environ, start_response)
+    except BaseException:
+        stream.close_spool()
+        raise
+    return body if stream.spool is None else ClosingIterator(body, stream.close_spool)
+
+
 def _serve(app: Any, environ: dict[str, Any], start_response: Any) -> Iterable[bytes]:
     """Store the response after all application code has run, including the teardown functions."""
     attempt = _FlaskAttempt()
     environ[ATTEMPT] = attempt
-    record_body(environ)
     length: int | None = None
     has_started = False
     withheld: list[tuple[str, Any]] = []
