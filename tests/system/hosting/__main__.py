@@ -38,6 +38,7 @@ def print_report(report: Report) -> None:
         report.requests,
         report.busy,
         report.dropped,
+        report.chunked,
         format_connections(report, "web"),
         format_connections(report, "worker"),
         "-" if report.stop_s is None else f"{report.stop_s:.1f} s",
@@ -72,7 +73,7 @@ def main() -> int:
     print(f"Landed is {Path(find_spec('landed').origin).parent}. The logs are saved in {LOGS}.")
     print("web and worker are the connections of those processes, including the application's own:")
     print(f"the peak during the first burst / after {IDLE_S} idle seconds.\n")
-    print_line("row", "requests", "503", "dropped", "web", "worker", "stop")
+    print_line("row", "requests", "503", "dropped", "chunked", "web", "worker", "stop")
     failures = Counter()
     with ProcessPoolExecutor(options.parallel) as pool:
         runs = {row: pool.submit(run_row, row, only_count=options.connections) for row in rows}

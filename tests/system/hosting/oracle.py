@@ -16,6 +16,7 @@ CONSEQUENCES = {
     "once": ["once"],
     "run": ["run", "job"],
     "webhook": ["webhook"],
+    "sms": ["sms"],
     "pay": ["charge", "paid"],
     "card": ["card"],
     "dashboard": [],

@@ -20,6 +20,8 @@ class Server:
     """Whether the master gets ``recycle_signal``. Otherwise each of its processes does."""
     module: str | None = None
     """A module in ``apps`` that wraps the framework's application."""
+    ends_wsgi_input: bool = True
+    """Whether it sets ``wsgi.input_terminated``, without which Flask reads no chunked body."""
 
 
 _GUNICORN = (
@@ -39,6 +41,7 @@ UWSGI = Server(
     " --master --enable-threads --die-on-term --need-app --disable-logging",
     recycle_signal=signal.SIGHUP,
     enqueues_at_startup=True,
+    ends_wsgi_input=False,
 )
 UVICORN = Server(
     "uvicorn",
@@ -56,6 +59,7 @@ GRANIAN_WSGI = replace(
     name="granian wsgi",
     command=f"{_GRANIAN} --interface wsgi --blocking-threads 4",
     interface="wsgi",
+    ends_wsgi_input=False,
 )
 MANGUM = Server("mangum", _GUNICORN, module="lambda_shop")
 

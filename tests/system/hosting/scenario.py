@@ -1,4 +1,4 @@
-"""What happens in a row: a cold start under a burst, a quiet period, recycling under load, and a stop."""
+"""What happens in a row: a cold start under a burst, a quiet period, broken bodies, recycling under load, and a stop."""
 
 from __future__ import annotations
 
@@ -18,6 +18,7 @@ import psutil
 from tests.support.postgres import in_memory
 from tests.system.deployment.servers import Machine
 from tests.system.hosting import oracle
+from tests.system.hosting.bodies import send_bodies
 from tests.system.hosting.deployment import ROOT, Deployment, is_alive
 from tests.system.hosting.rows import Row
 from tests.system.hosting.traffic import BUSY, CLIENTS, PATIENCE_S, Traffic
@@ -38,6 +39,8 @@ class Report:
     """Responses with the status 503."""
     dropped: int = 0
     """Connections that were closed without a response."""
+    chunked: str = "-"
+    """Whether a chunked webhook was handled ``whole``, or ``rejected``."""
     peak: Counter[str] = field(default_factory=Counter)
     idle: Counter[str] | None = None
     stop_s: float | None = None
@@ -59,6 +62,7 @@ def run_row(row: Row, *, only_count: bool) -> Report:
             if deployment.postgres:
                 report.idle = count_idle_connections(deployment)
             if not only_count:
+                report.chunked = send_bodies(deployment, traffic)
                 recycle_under_load(deployment, traffic)
                 wait_for_background_work(deployment, traffic)
                 report.failures += [f"incident: {text}" for text in traffic.list_incidents()]

@@ -62,6 +62,10 @@ class Traffic:
         )
         self._http = deployment.machine.stack.enter_context(client)
 
+    def take_number(self) -> int:
+        """Return a number that no other operation has."""
+        return next(self._numbers)
+
     def send_first_requests(self) -> None:
         """Send a ``run`` request from every client as soon as the server listens."""
         self._send_all(("run", next(self._numbers)) for _ in range(CLIENTS))

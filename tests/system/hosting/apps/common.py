@@ -8,7 +8,7 @@ import time
 
 from landed import Api, Key, Landed
 from landed.aggregates import Aggregate, Event, Loaded, Store, Value
-from landed.providers import GitHub
+from landed.providers import GitHub, Webhook
 
 DATABASE_URL = os.environ["SHOP_DATABASE_URL"]
 HAS_CARDS = "SHOP_HAS_CARDS" in os.environ
@@ -20,6 +20,17 @@ WAIT_S = 10
 
 BANK = Api("bank", os.environ["SHOP_BANK_URL"])
 GITHUB = GitHub(secret=os.environ["SHOP_WEBHOOK_SECRET"])
+SMS = Webhook(
+    "sms",
+    verify=lambda _headers, _body: True,
+    read=lambda headers, _body: (headers["x-id"], "sent"),
+    headers=["x-id"],
+)
+
+
+def describe_sms(event) -> tuple[str, int]:
+    """Return the mark for an event of ``SMS``, which shows whether its body is whole."""
+    return "sms" if isinstance(event.body, dict) else "a part of an sms", int(event.id)
 
 
 class Card(Value):

@@ -35,6 +35,7 @@ def choose_engine_options() -> dict:
 sessions = async_sessionmaker(create_async_engine(common.DATABASE_URL, **choose_engine_options()))
 landed = Landed("shop", sessions, caller="anonymous")
 github = landed.webhooks(common.GITHUB)
+sms = landed.webhooks(common.SMS)
 app = FastAPI()
 
 
@@ -67,6 +68,11 @@ async def mark(db: AsyncSession, kind: str, number: int) -> dict:
 async def log_in(db: Db) -> None:
     """Make a query, which leaves the request's transaction open."""
     await db.execute(text("SELECT 1"))
+
+
+@sms.on("sent")
+async def sent(event, db: AsyncSession):
+    await mark(db, *common.describe_sms(event))
 
 
 @github.on("push")

@@ -16,6 +16,7 @@ if common.IS_BEHIND_POOLER and "+psycopg:" in common.DATABASE_URL:
 db = SQLAlchemy(app)
 landed = Landed("shop", db, caller="anonymous")
 github = landed.webhooks(common.GITHUB)
+sms = landed.webhooks(common.SMS)
 
 
 class Mark(db.Model):
@@ -35,6 +36,11 @@ def mark(kind: str, number: int) -> dict:
 def log_in() -> None:
     """Make a query, which leaves the request's transaction open."""
     db.session.execute(text("SELECT 1"))
+
+
+@sms.on("sent", atomic=True)
+def sent(event):
+    mark(*common.describe_sms(event))
 
 
 @github.on("push", atomic=True)

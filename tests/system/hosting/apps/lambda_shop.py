@@ -17,13 +17,20 @@ handler = Mangum(fastapi_shop.app)
 
 def app(environ, start_response):
     request = Request(environ)
+    try:
+        content = request.get_data()
+    except OSError:
+        content = None
+    if content is None or len(content) < (request.content_length or 0):
+        start_response("400 Bad Request", [])  # Lambda is invoked only with a whole request
+        return []
     http = {"method": request.method, "path": request.path, "sourceIp": "127.0.0.1"}
     event = {
         "version": "2.0",
         "rawQueryString": request.query_string.decode(),
         "headers": {name.lower(): value for name, value in request.headers},
         "requestContext": {"http": http},
-        "body": base64.b64encode(request.get_data()).decode(),
+        "body": base64.b64encode(content).decode(),
         "isBase64Encoded": True,
     }
     response = handler(event, None)

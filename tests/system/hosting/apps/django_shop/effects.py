@@ -5,6 +5,12 @@ from tests.system.hosting.apps.django_shop.models import mark
 
 landed = Landed("shop", caller="anonymous")
 github = landed.webhooks(common.GITHUB)
+sms = landed.webhooks(common.SMS)
+
+
+@sms.on("sent", atomic=True)
+def sent(event):
+    mark(*common.describe_sms(event))
 
 
 @github.on("push", atomic=True)
