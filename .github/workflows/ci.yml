@@ -34,7 +34,7 @@ jobs:
           persist-credentials: false
       - name: Let git read the checkout, which belongs to another user
         run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      # For Python 3.14, RabbitMQ and actionlint.
+      # For Python 3.14, RabbitMQ, actionlint, Mailpit, MinIO and Gitea.
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
