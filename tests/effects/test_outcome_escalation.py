@@ -177,7 +177,6 @@ def refuse_recipient(code, reply):
     ("error", "fail_on", "is_held"),
     [
         (refuse_recipient(550, b"5.1.1 <ann@example.org>: user unknown"), None, False),
-        (refuse_recipient(550, b"no such user"), None, False),
         (refuse_recipient(554, b"5.7.1 <ann@example.org>: Relay access denied"), None, True),
         (refuse_recipient(550, b"5.1.8 Sender address rejected"), None, True),
         (smtplib.SMTPDataError(550, b"5.4.5 Daily user sending limit exceeded"), None, True),

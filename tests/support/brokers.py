@@ -30,7 +30,7 @@ _NATS = Path(sys.executable).with_name("nats-server")
 _RABBITMQ = CACHE / "rabbitmq"
 _DEBIAN_RABBITMQ = Path("/usr/lib/rabbitmq/bin/rabbitmq-server")
 _JAVA = ["java", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Djava.net.preferIPv4Stack=true"]
-_WATCH = '("$@"; kill -KILL 0) & read -r _; kill -KILL 0'
+WATCH = '("$@"; kill -KILL 0) & read -r _; kill -KILL 0'
 """Kills the server's process group when its input is closed, which also happens if the tests are killed."""
 _READY_S = 180.0
 _POM = f"""<project>
@@ -122,7 +122,7 @@ class Broker:
         log = self.home / "server.log"
         with log.open("ab") as output:
             self._process = process = subprocess.Popen(
-                ["sh", "-c", _WATCH, "watch", *self._command],
+                ["sh", "-c", WATCH, "watch", *self._command],
                 start_new_session=True,
                 stdin=subprocess.PIPE,
                 stdout=output,

@@ -1,4 +1,8 @@
-"""Fake HTTP and SMTP providers on real sockets, one per case. Their records are the oracle."""
+"""Fake HTTP and SMTP providers on real sockets, one per case. Their records are the oracle.
+
+Mailpit cannot replace the SMTP server here. Its faults apply to all connections, and it has none for
+the greeting, the message or QUIT. ``tests/system/providers`` tests the faults that it has.
+"""
 
 from __future__ import annotations
 

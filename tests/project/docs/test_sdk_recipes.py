@@ -78,7 +78,7 @@ async def run_recipe(module, landed, url, stack, receive):
             await page.run("import resend")
             sdk.api_url = url
         case "boto3":
-            await page.run("import boto3", QUEUE_URL=url)
+            await page.run("def ship", QUEUE_URL=url)
         case "twilio":
             await page.run("from twilio.rest")
             page["sms"].api.base_url = url
