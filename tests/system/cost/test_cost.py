@@ -42,6 +42,12 @@ def test_a_failed_call_reads_a_bounded_number_of_the_effects_that_sent_nothing(r
     assert 500 <= cost.rows < 3_000, cost.largest.text
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("database", ["sqlite", "postgres"])
+def test_the_list_of_rejections_reads_neither_all_events_nor_all_counts(request, database):
+    check_costs(request, database, "rejections", "GET api/incidents".__eq__)
+
+
 def list_cases():
     """Yield each load on one database, and for ``make long`` on the other.
 

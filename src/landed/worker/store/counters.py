@@ -104,9 +104,9 @@ class ProcessCounters:
         self._closing = threading.Event()
         self._thread: threading.Thread | None = None
 
-    def add(self, kind: str, function: str, outcome: str = "") -> None:
-        """Add 1 to a total. No argument may be a value that a client or a sender controls."""
-        self._add(CountKey(kind, function, outcome), 0)
+    def add(self, kind: str, function: str, outcome: str = "", *, at_ms: int = 0) -> None:
+        """Add 1 to a total, and to the minute of ``at_ms``. No client or sender may control a label."""
+        self._add(CountKey(kind, function, outcome, minute=at_ms // 60_000), 0)
 
     def add_attempt(
         self, kind: str, function: str, outcome: str, *, seconds: float | None, at_ms: int
@@ -208,7 +208,7 @@ def _accumulate(counts: dict[K, tuple[int, int]], key: K, count: int, duration_u
 
 
 def write(conn: Connection, counts: Counts) -> None:
-    """Add counts to the totals, and those of attempts to their minute and hour as well."""
+    """Add counts to the totals, and those with a time to their minute and hour as well."""
     merged: dict[tuple[int, str, int, str, str, int], tuple[int, int]] = {}
     for (kind, function, outcome, bucket_ms, minute), values in counts.items():
         _accumulate(merged, (TOTAL, function, 0, kind, outcome, bucket_ms), *values)
