@@ -9,13 +9,17 @@ import subprocess
 from pathlib import Path
 
 import pytest
+from sqlalchemy.orm import Session
 
+from landed import Batch, ReceivedEvent
 from landed.ops.monitoring import metrics
+from landed.providers import Stripe
 from tests.ops.monitoring.shop import Shop
 from tests.ops.monitoring.test_metrics import sessions_for
 from tests.support.databases import on_sqlite
 from tests.support.internals import run
 from tests.support.pages import ROOT
+from tests.support.sample_app import SECRET, SampleApp, until
 
 GUIDE = (ROOT / "docs/operations/monitoring.md").read_text()
 CASES = Path(__file__).with_name("alert_rules_test.yml")
@@ -43,6 +47,50 @@ def rules(tmp_path, capsys) -> Path:
 def test_the_prometheus_alert_rules_are_valid_and_pass_their_promtool_unit_tests(rules):
     promtool("check", "rules", rules)
     promtool("test", "rules", shutil.copy(CASES, rules.parent))
+
+
+@pytest.mark.slow
+@on_sqlite
+async def test_the_rule_for_rejections_finds_the_source_in_real_names_of_handlers(app_db, rules):
+    app = SampleApp(app_db)
+    handlers = {
+        "plain": ("invoice.paid", {}),
+        "with-dash_2": ("orders/create", {"name": "billing.paid"}),
+        "batched": ("invoice.paid", {"batch": 10}),
+    }
+
+    def one(event: ReceivedEvent, db: Session) -> None: ...
+
+    def many(events: Batch[ReceivedEvent], db: Session) -> None: ...
+
+    for name, (type, options) in handlers.items():
+        source = app.landed.webhooks(Stripe(SECRET, name=name))
+        source.on(type, **options)(many if "batch" in options else one)
+    app.landed.webhooks(Stripe(SECRET, name="ignored"), ignore=["*"])
+    async with app:
+        for name, (type, _) in {**handlers, "ignored": ("invoice.paid", {})}.items():
+            headers, body = Stripe(SECRET).sign(type, {"id": "in_1"}, "evt_1")
+            assert (await app.http("POST", f"/{name}", content=body, headers=headers)).is_success
+            assert (await app.http("POST", f"/{name}", content=b"{}", headers=headers)).is_error
+        await app.work()
+
+        def list_counted() -> list[str]:
+            pattern = r"^(landed_(?:attempts|rejected_deliveries)_total{.*}) 1\.0$"
+            return re.findall(pattern, metrics.render(app.landed.runtime), re.MULTILINE)
+
+        app.landed.runtime.counters.close()
+        await until(lambda: len(list_counted()) == 7)
+        hourly = " ".join(f"{hour}x59" for hour in range(5))
+        series = [{"series": name, "values": hourly} for name in list_counted()]
+    alerting = {
+        "expr": 'max by (source) (ALERTS{alertname="LandedDeliveriesRejected",alertstate="firing"})',
+        "eval_time": "290m",
+        "exp_samples": [{"labels": '{source="ignored"}', "value": 1}],
+    }
+    test = {"interval": "1m", "input_series": series, "promql_expr_test": [alerting]}
+    cases = rules.with_name("cases.yml")
+    cases.write_text(json.dumps({"rule_files": [rules.name], "tests": [test]}))
+    promtool("test", "rules", cases)
 
 
 def test_every_alert_is_documented_and_tested(rules):
