@@ -42,6 +42,8 @@ def send_bodies(deployment: Deployment, traffic: Traffic) -> str:
         ("cut off after a chunk", _CHUNKED, lambda body: _encode_chunk(body[:2000])),
         ("malformed", _CHUNKED, lambda body: _encode_chunk(body[:2000]) + b"zz\r\n"),
     ):
+        if framing == _CHUNKED and not row.server.reports_broken_chunks:
+            continue  # docs/operations/hosting.md describes this
         number = traffic.take_number()
         body = _encode_event(number)
         status = _send(deployment, "/landed/sms", number, framing, damage(body), leaves=True)

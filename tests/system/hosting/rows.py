@@ -22,6 +22,8 @@ class Server:
     """A module in ``apps`` that wraps the framework's application."""
     ends_wsgi_input: bool = True
     """Whether it sets ``wsgi.input_terminated``, without which Flask reads no chunked body."""
+    reports_broken_chunks: bool = True
+    """Otherwise a chunked body that is cut off looks whole, to any application."""
 
 
 _GUNICORN = (
@@ -59,7 +61,7 @@ GRANIAN_WSGI = replace(
     name="granian wsgi",
     command=f"{_GRANIAN} --interface wsgi --blocking-threads 4",
     interface="wsgi",
-    ends_wsgi_input=False,
+    reports_broken_chunks=False,
 )
 MANGUM = Server("mangum", _GUNICORN, module="lambda_shop")
 
