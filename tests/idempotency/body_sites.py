@@ -10,7 +10,8 @@ Each has these routes, and counts their starts:
 - ``/landed/sms`` receives webhooks whose bodies are not signed.
 
 The header ``Before`` selects what a middleware does first: ``read`` the body, ``parse`` the form,
-``rewrite`` the body to a shorter one, ``gunzip`` it, or ``inflate`` it as Sentry's middleware did.
+or ``gunzip`` it. In Django, it can also ``stop`` parsing, ``rewrite`` the body to a shorter one, ``bypass``
+Django's stream, or ``inflate`` the body as Sentry's middleware did.
 """
 
 import asyncio
@@ -306,6 +307,17 @@ def _limit_size(app, limit):
     return serve
 
 
+def _create_quota():
+    """Return an upload handler that abandons the rest of the body at its first file."""
+    from django.core.files.uploadhandler import FileUploadHandler, StopUpload
+
+    class Quota(FileUploadHandler):
+        def receive_data_chunk(self, raw_data, start):
+            raise StopUpload(connection_reset=True)
+
+    return Quota()
+
+
 def prepare_body(get_response):
     """Return a Django middleware that follows the header ``Before``."""
 
@@ -314,6 +326,9 @@ def prepare_body(get_response):
         if before == "read":
             _ = request.body
         elif before == "parse":
+            _ = request.POST
+        elif before == "stop":
+            request.upload_handlers = [_create_quota()]
             _ = request.POST
         elif before == "rewrite":
             request._body = request.body.strip()
@@ -332,6 +347,7 @@ def prepare_body(get_response):
 
 class DjangoBodySite(BodySite):
     def create(self):
+        from django.core.files.uploadhandler import TemporaryFileUploadHandler
         from django.core.handlers.asgi import ASGIHandler
         from django.core.handlers.wsgi import WSGIHandler
         from django.http import HttpResponse, StreamingHttpResponse
@@ -352,9 +368,13 @@ class DjangoBodySite(BodySite):
         def run(request):
             return HttpResponse(str(landed.run_sync(self.start, landed.idempotency_key(request))))
 
+        def parse(request):
+            request.upload_handlers = [TemporaryFileUploadHandler()]  # raises after the parsing
+            return HttpResponse(repr([file.size for file in request.FILES.values()]))
+
         views = {
             "raw": read,
-            "form": lambda request: HttpResponse(repr([f.size for f in request.FILES.values()])),
+            "form": parse,
             "lazy": lambda request: StreamingHttpResponse(digest_stream(request) for _ in "1"),
             "deny": lambda _: HttpResponse(status=403),
         }

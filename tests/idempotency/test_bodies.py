@@ -224,6 +224,7 @@ _BOUNDARIES = st.text("qr", min_size=1, max_size=69).map("q{}".format)
 _AS_NUL = b'\r\n\0\r\nContent-Disposition: form-data; name="field"\r\n\r\n'
 
 
+@pytest.mark.slow
 @settings(max_examples=25, suppress_health_check=[HealthCheck.function_scoped_fixture])
 @given(
     tails=_TAILS.flatmap(lambda tail: st.tuples(st.just(tail), st.just(tail) | _TAILS)),
@@ -309,6 +310,21 @@ def test_a_route_starts_before_the_end_of_a_larger_or_undeclared_upload(site, he
     response = site.send("/deny", body, content_type | headers)
     assert response.status == 403
     assert response.bytes_read <= MIB or type(site) is body_sites.AsgiDjangoBodySite
+
+
+def test_a_route_that_has_started_does_not_start_again_after_its_upload_was_cut_off(site):
+    body = bytes(17 * MIB)
+    site.send("/deny", body, size=2 * MIB, end="reset")
+    assert (site.send("/deny", body).status, site.starts) == (403, 1)
+
+
+if DJANGO_DATABASE:
+
+    @on_wsgi
+    def test_an_upload_handler_that_stops_the_parser_still_leads_to_the_views_response(site):
+        body, headers = encode_form(("photo", bytes(5 * MIB)))
+        response = site.send("/deny", body, headers | {"before": "stop"})
+        assert (response.status, response.bytes_read < MIB) == (403, True)
 
 
 @on_wsgi
