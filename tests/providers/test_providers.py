@@ -447,6 +447,7 @@ def test_an_unparsable_webhook_body_is_returned_with_its_raw_bytes_and_an_error(
             ProviderEvent(
                 "ZHJvcC0xMDk5NDkxOS1MUnpYbF9OSFN0T0doUTRrb2ZTbV9BLTA",
                 "dropped",
+                subject="LRzXl_NHStOGhQ4kofSm_A.filterdrecv-p3mdw1-756b745b58-kmzbl-18-5F5FC76C-9.0",
                 occurred_at=datetime.fromtimestamp(1600112492, UTC),
             ),
         ),
