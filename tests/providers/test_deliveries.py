@@ -58,7 +58,7 @@ async def test_a_malformed_event_in_a_sendgrid_batch_does_not_affect_the_other_e
         ).encode()
 
     async with app:
-        bad = await deliver(app, sendgrid, batch(("open", "a"), ("click", "")))
+        bad = await deliver(app, sendgrid, batch(("open", "a"), ("", "x")))
         await app.work()
         assert (bad.status_code, app.notes()) == (200, ["open a ann@example.org"])
         for _ in range(2):
