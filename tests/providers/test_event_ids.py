@@ -5,13 +5,14 @@ from __future__ import annotations
 import json
 from typing import Any
 
+import pytest
 from sqlalchemy.orm import Session
 
 from landed import ReceivedEvent
 from landed.inbox import Provider
-from landed.providers import SendGrid
+from landed.providers import SendGrid, Shopify
 from tests.support.databases import AppDb
-from tests.support.sample_app import SampleApp
+from tests.support.sample_app import SECRET, SampleApp
 
 
 class App(SampleApp):
@@ -46,3 +47,56 @@ async def test_a_sendgrid_event_without_an_id_is_handled_once(app_db):
             await app.send(provider.signature(body), body)
         assert await app.incidents() == []
     assert sorted((event.object for event in app.seen), key=events.index) == events
+
+
+TOPIC = "inventory_levels/update"
+
+
+class OldShopify(Shopify):
+    """The provider of 0.5.0, for which every second body under an id is a conflict."""
+
+    _shares_event_ids = False
+
+
+async def update(app: App, *items: int | None, available: int = 5) -> None:
+    """Deliver the changes that one action of a merchant has made."""
+    for item in items:
+        level = {"inventory_item_id": item, "location_id": 9, "available": available}
+        await app.send(*app.source.provider.sign(TOPIC, level, "action"))
+
+
+def items_of(app: App) -> list[int]:
+    return [event.object["inventory_item_id"] for event in app.seen]
+
+
+@pytest.mark.parametrize("options", [{}, {"order_by": None}, {"order_by": "{location_id}"}])
+async def test_each_object_of_one_shopify_action_is_handled_once(app_db, options):
+    async with App(app_db, Shopify(SECRET), TOPIC, **options) as app:
+        await update(app, 1, 2, 3, 3, 2, 1)
+        assert await app.incidents() == []
+    assert items_of(app) == [1, 2, 3]
+    assert app.seen[0].id == "action"
+    assert len({event.id for event in app.seen}) == 3
+
+
+@pytest.mark.parametrize("item", [1, 2, None], ids=["first", "second", "unknown"])
+async def test_another_shopify_body_is_a_conflict_unless_its_object_is_new(app_db, item):
+    async with App(app_db, Shopify(SECRET), TOPIC) as app:
+        await update(app, 1, 2)
+        await update(app, item, item, available=4)
+        assert [incident["kind"] for incident in await app.incidents()] == ["conflict"]
+    assert items_of(app) == [1, 2]
+
+
+@pytest.mark.slow
+async def test_a_shopify_redelivery_is_a_duplicate_after_an_upgrade_and_a_rollback(app_db):
+    async with App(app_db, OldShopify(SECRET), TOPIC) as old:
+        await update(old, 1, 2)
+        (conflict,) = await old.incidents()
+        assert await old.resolve(conflict, "release") == 200
+    async with App(app_db, Shopify(SECRET), TOPIC) as new:
+        await update(new, 2, 1, 3)
+    async with App(app_db, OldShopify(SECRET), TOPIC) as rolled_back:
+        await update(rolled_back, 3, 2, 1)
+        assert await rolled_back.incidents() == []
+    assert [items_of(app) for app in (old, new, rolled_back)] == [[1, 2], [3], []]

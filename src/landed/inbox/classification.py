@@ -72,6 +72,8 @@ class SourceConfig:
     """Returns an event's order key. Events with the same key are handled one at a time, in order of receipt."""
     object_id: Callable[[DeliveredEvent], str | None] | None = None
     """Returns the id of an event's object. It orders the first attempts of events without an order key."""
+    shared_id_object: Callable[[DeliveredEvent], str | None] | None = None
+    """Returns the id of an event's object, if events about different objects can share an event id."""
     batch_handlers: frozenset[str] = frozenset()
     """The names of the handlers with ``batch=``, to which ``object_id`` does not apply."""
     tenant: Callable[[DeliveredEvent], str] | None = None
