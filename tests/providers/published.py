@@ -440,17 +440,17 @@ def stripe(n: int) -> Kinds:
         "API object": [
             Event("checkout.session.completed", session | {"client_reference_id": "7"}, "7"),
             Event("checkout.session.expired", session | {"metadata": {"order_id": "8"}}, "8"),
-            Event("checkout.session.async_payment_failed", session, None),
+            Event("checkout.session.async_payment_failed", session, f"cs_{n}"),
         ],
         "related object of a thin event": each(
             "v2.core.account.updated v2.core.account.closed",
             Body(related_object={"id": f"acct_{n}"}),
-            None,
+            f"acct_{n}",
         ),
         "capability of one account": each(
             "capability.updated capability.updated",
             {"id": "card_payments", "account": f"acct_{n}"},
-            None,
+            f"acct_{n}/card_payments",
         ),
     }
 

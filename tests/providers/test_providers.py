@@ -389,7 +389,9 @@ def test_an_unparsable_webhook_body_is_returned_with_its_raw_bytes_and_an_error(
             Stripe(OLD),
             {"content-type": "application/json; charset=utf-8"},
             b'{"id": "evt_1MqqbKLt4dXK03v5qaIbiNCC", "type": "customer.subscription.updated", "data": {"object": {"id": "sub_1"}}}',
-            ProviderEvent("evt_1MqqbKLt4dXK03v5qaIbiNCC", "customer.subscription.updated"),
+            ProviderEvent(
+                "evt_1MqqbKLt4dXK03v5qaIbiNCC", "customer.subscription.updated", subject="sub_1"
+            ),
         ),
         (
             GitHub(OLD),
