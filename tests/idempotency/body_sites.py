@@ -11,7 +11,8 @@ Each has these routes, and counts their starts:
 
 The header ``Before`` selects what a middleware does first: ``read`` the body, ``parse`` the form,
 or ``gunzip`` it. In Django, it can also ``stop`` parsing, ``rewrite`` the body to a shorter one, ``bypass``
-Django's stream, or ``inflate`` the body as Sentry's middleware did.
+Django's stream, or ``inflate`` the body as Sentry's middleware did. In FastAPI, it can ``keep`` a request
+of its own, which the route then reads.
 """
 
 import asyncio
@@ -154,6 +155,7 @@ class BodySite:
             "PATH_INFO": path,
             "SERVER_NAME": "shop",
             "SERVER_PORT": "80",
+            "SERVER_SOFTWARE": "tests/1.0",  # servers name the package of their stream here
             "SERVER_PROTOCOL": "HTTP/1.1",
             "wsgi.url_scheme": "http",
             "wsgi.errors": sys.stderr,
@@ -258,7 +260,8 @@ class FastApiBodySite(BodySite):
         @app.post("/plain")
         async def plain(request: fastapi.Request):
             content = hashlib.sha256()
-            async for chunk in request.stream():
+            is_kept = request.headers.get("before") == "keep"
+            async for chunk in (request.scope["kept"] if is_kept else request).stream():
                 content.update(chunk)
             return PlainTextResponse(content.hexdigest())
 
@@ -283,26 +286,20 @@ class FastApiBodySite(BodySite):
                 return landed.run_sync(self.start, key, db)
 
         if self.limit:
-            app.add_middleware(_limit_size, self.limit)
+            from starlette.middleware.body_limit import RequestBodyLimitMiddleware
+
+            app.add_middleware(RequestBodyLimitMiddleware, self.limit)
+        app.add_middleware(_keep_request)
         install(landed, app, worker=False)
         return app
 
 
-def _limit_size(app, limit):
-    """Return a middleware that counts the bytes that pass, as content-size-limit-asgi does."""
+def _keep_request(app):
+    """Return a middleware that creates a request of its own, as dishka's does."""
 
     async def serve(scope, receive, send):
-        size = 0
-
-        async def receive_counted():
-            nonlocal size
-            message = await receive()
-            size += len(message.get("body", b""))
-            if size > limit:
-                raise fastapi.HTTPException(413)
-            return message
-
-        await app(scope, receive_counted, send)
+        scope["kept"] = fastapi.Request(scope, receive)
+        await app(scope, receive, send)
 
     return serve
 

@@ -4,8 +4,10 @@ With ``DJANGO_DATABASE`` set, the tests run on Django. ``tests/django/test_idemp
 ``make test-hosting`` sends such bodies to real servers.
 """
 
+import errno
 import gc
 import gzip
+import io
 import json
 import os
 import random
@@ -167,8 +169,17 @@ def test_a_middleware_may_supply_a_body_that_is_shorter_than_its_declared_length
 
 
 @on_wsgi
-def test_an_encoding_that_compresses_nothing_does_not_excuse_a_short_body(site):
-    assert site.send("/landed/sms", EVENT, {"content-encoding": "UTF-8"}, size=9).status == 400
+@pytest.mark.parametrize(("encoding", "server"), [("UTF-8", None), ("gzip", "tests/1.0")])
+def test_an_encoding_that_no_middleware_decodes_does_not_excuse_a_short_body(
+    site, encoding, server
+):
+    headers, environ = (
+        {"content-encoding": encoding},
+        {"SERVER_SOFTWARE": server},
+    )
+    assert (
+        site.send("/landed/sms", EVENT, headers, size=len(EVENT) - 1, environ=environ).status == 400
+    )
 
 
 # --- Routes with a key
@@ -213,6 +224,9 @@ def test_a_request_that_is_cut_off_does_not_start_or_use_its_key(site, kind, siz
 def test_a_route_reads_the_whole_body_that_landed_has_read_first(site, size):
     body = random.randbytes(size)
     assert site.send("/raw", body, chunk_bytes=300_001).body == digest([body])
+    assert site.send("/raw", body, {"idempotency-key": "2", "before": "keep"}).body == digest(
+        [body]
+    )
     if not site.is_asgi:
         assert site.send("/lazy", body, {"idempotency-key": "lazy"}).body == digest([body])
 
@@ -250,8 +264,9 @@ def test_an_upload_is_replayed_if_and_only_if_it_has_the_same_parts(
 
 
 @pytest.mark.parametrize("before", [None, "read"])
-def test_a_large_body_whose_end_has_changed_is_a_different_request(site, before):
-    headers = JSON | {"before": before}
+@pytest.mark.parametrize("kind", ["json", "x-www-form-urlencoded"], ids=["json", "curl's default"])
+def test_a_large_body_whose_end_has_changed_is_a_different_request(site, before, kind):
+    headers = {"content-type": f"application/{kind}", "before": before}
     statuses = [
         site.send("/raw", bytes(2 * MIB) + end, headers).status for end in (b"a", b"a", b"b")
     ]
@@ -298,6 +313,8 @@ def test_a_retry_is_recognized_if_the_previous_release_stored_its_key(site, kind
 
 
 def test_a_body_above_the_applications_limit_is_not_awaited(new_site):
+    if isinstance(new_site(), body_sites.FastApiBodySite):
+        pytest.importorskip("starlette.middleware.body_limit")
     site = new_site(limit=2 * MIB)
     response = site.send("/raw", bytes(10 * MIB))
     assert response.status == (400 if DJANGO_DATABASE else 413)
@@ -353,9 +370,19 @@ def test_an_uploads_temporary_file_is_closed_when_its_request_ends(site, monkeyp
     assert all(file.closed for file in files)
 
 
+class FullDisk(io.BytesIO):
+    def write(self, data):
+        if (room := MIB + 1 - self.tell()) <= 0:
+            raise OSError(errno.ENOSPC, "No space left on device")
+        return super().write(data[:room])
+
+
 @on_wsgi
-def test_an_upload_needs_no_writable_disk(site, monkeypatch, tmp_path):
+@pytest.mark.parametrize("disk", ["missing", "full"])
+def test_an_upload_needs_no_writable_disk(site, monkeypatch, tmp_path, disk):
     monkeypatch.setattr(tempfile, "tempdir", str(tmp_path / "missing"))
+    if disk == "full":
+        monkeypatch.setattr(tempfile, "TemporaryFile", lambda **_: FullDisk())
     body = random.randbytes(4 * MIB)
     assert site.send("/raw", body).body == digest([body])
 

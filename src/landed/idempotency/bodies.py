@@ -38,12 +38,49 @@ def is_awaited(length: int | None, limit: int | None) -> bool:
     return length is not None and length <= min(limit or length, UPLOAD_BYTES_MAX)
 
 
-def create_spool(length: int) -> IO[bytes]:
-    """Return a temporary file, in which an upload waits for the application."""
-    if length > _IN_MEMORY_BYTES_MAX:
-        with suppress(OSError):  # a container may have no writable folder
-            return tempfile.TemporaryFile()
-    return io.BytesIO()
+class Spool:
+    """A temporary file, in which an upload waits for the application.
+
+    The route may need no disk, so the upload stays in memory if a container has no writable space.
+    """
+
+    def __init__(self, length: int) -> None:
+        self._file: IO[bytes] = io.BytesIO()
+        self._size = 0
+        self._position = 0
+        if length > _IN_MEMORY_BYTES_MAX:
+            with suppress(OSError):
+                self._file = tempfile.TemporaryFile(buffering=0)  # noqa: SIM115  # see close
+
+    @property
+    def has_more(self) -> bool:
+        """Whether ``read`` would return any bytes."""
+        return self._position < self._size
+
+    def write(self, chunk: bytes) -> None:
+        """Append bytes. All writes precede the first read."""
+        earlier_size = self._size
+        self._size += len(chunk)
+        with suppress(OSError):
+            if self._file.write(chunk) == len(chunk):
+                return
+        with self._file as full:
+            full.seek(0)
+            self._file = io.BytesIO()
+            self._file.writelines([full.read(earlier_size), chunk])
+
+    def read(self, size: int) -> bytes:
+        """Return the next bytes. The last ones delete the file, because a test client may never end its request."""
+        self._file.seek(self._position)
+        chunk = self._file.read(size)
+        self._position += len(chunk)
+        if not self.has_more:
+            self.close()
+        return chunk
+
+    def close(self) -> None:
+        """Delete the file."""
+        self._file.close()
 
 
 @contextmanager
@@ -106,8 +143,10 @@ class RecordedBody:
     def __init__(self, content_type: str, token_field: str = "") -> None:
         self.prefix = bytearray()
         self.size = 0
-        # A URL-encoded form has no parts from which the token could be omitted.
-        self._has_digest = not content_type.strip().lower().startswith(URLENCODED)
+        is_urlencoded = content_type.strip().lower().startswith(URLENCODED)
+        self._urlencoded_token = (
+            f"{token_field}=".encode() if is_urlencoded and token_field else b""
+        )
         self._digest = _UploadDigest(find_delimiter(content_type), token_field)
 
     def add(self, chunk: bytes) -> None:
@@ -122,11 +161,13 @@ class RecordedBody:
 
     def digest_upload(self) -> bytes:
         """Return the digest of an upload that has ended, or ``b""`` for a body of another size."""
-        return self._digest.finish() if self._is_upload else b""
+        # A URL-encoded form has no parts from which its token could be omitted.
+        has_token = self._urlencoded_token and self._urlencoded_token in self.prefix
+        return self._digest.finish() if self._is_upload and not has_token else b""
 
     @property
     def _is_upload(self) -> bool:
-        return self._has_digest and PREFIX_BYTES < self.size <= UPLOAD_BYTES_MAX
+        return PREFIX_BYTES < self.size <= UPLOAD_BYTES_MAX
 
 
 class RecordedStream(io.RawIOBase):
@@ -136,12 +177,12 @@ class RecordedStream(io.RawIOBase):
     """
 
     def __init__(self, stream: Any, body: RecordedBody, is_cut_off: IsCutOff) -> None:
-        self._stream = stream
+        self.source = stream
         self._body = body
         self._is_cut_off = is_cut_off
         self._position = 0
         self._has_ended = False
-        self.spool: IO[bytes] | None = None
+        self.spool: Spool | None = None
         """What follows the prefix, if it was read before the application asked for it."""
 
     def read_prefix(self) -> bytearray:
@@ -165,11 +206,10 @@ class RecordedStream(io.RawIOBase):
         should_wait = is_awaited(length, limit)
         with rejecting_incomplete_bodies():
             if should_wait and not self._has_ended and self.spool is None:
-                self.spool = create_spool(length or 0)
+                self.spool = Spool(length or 0)
                 # A compressed body can be much larger than it declares.
                 while is_awaited(self._body.size, limit) and not self._has_ended:
                     self.spool.write(read_chunk(self._receive, CHUNK_BYTES))
-                self.spool.seek(0)
             if self._has_ended and self._is_cut_off(self._body.size):
                 raise BodyError
         return self._body.digest_upload() if should_wait and self._has_ended else b""
@@ -186,17 +226,15 @@ class RecordedStream(io.RawIOBase):
     def readinto(self, buffer: Any) -> int:
         """Fill ``buffer`` with the next bytes, and return their number."""
         chunk: bytes | bytearray = self._body.prefix[self._position : self._position + len(buffer)]
-        if not chunk and self.spool is not None and self._position < self._body.size:
+        if not chunk and self.spool is not None and self.spool.has_more:
             chunk = self.spool.read(len(buffer))
         chunk = chunk or self._receive(len(buffer))
         buffer[: len(chunk)] = chunk
         self._position += len(chunk)
-        if self._position == self._body.size:
-            self.close_spool()  # a test client may never end its request
         return len(chunk)
 
     def _receive(self, size: int) -> bytes:
-        chunk: bytes = self._stream.read(size)
+        chunk: bytes = self.source.read(size)
         self._body.add(chunk)
         self._has_ended = size > 0 and not chunk
         return chunk

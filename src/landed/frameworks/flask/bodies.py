@@ -10,15 +10,22 @@ import flask
 from werkzeug.wsgi import get_content_length
 
 from landed._internal.bodies import read_whole
+from landed.idempotency.bodies import RecordedStream
 
 _COMPRESSED: Final = re.compile(r"gzip|deflate|compress|br|zstd|lz4|snappy", re.IGNORECASE)
 
 
 def is_cut_off(environ: dict[str, Any], size: int) -> bool:
     """Return whether a body that has ended after ``size`` bytes is certainly short."""
-    # A middleware that decompresses may leave the compressed length, which can be the larger one.
+    # A middleware that decompresses replaces the server's stream. It may leave the compressed length,
+    # which can be the larger one.
+    stream: Any = environ.get("wsgi.input")
+    if isinstance(getattr(stream, "raw", None), RecordedStream):
+        stream = stream.raw.source
+    package = type(stream).__module__.partition(".")[0]
+    is_from_server = environ.get("SERVER_SOFTWARE", "").lower().startswith(package)
     is_compressed = _COMPRESSED.search(environ.get("HTTP_CONTENT_ENCODING", ""))
-    return not is_compressed and size < (get_content_length(environ) or 0)
+    return (is_from_server or not is_compressed) and size < (get_content_length(environ) or 0)
 
 
 def read_body(limit: int) -> bytes:
