@@ -18,7 +18,7 @@ from sqlalchemy import make_url
 
 from landed import ConfigurationError, Landed, Tenants
 from landed.providers import Stripe
-from landed.testing import deliver, settle
+from landed.testing import deliver, eager, settle
 
 url, hook = make_url(sys.argv[1]), sys.argv[2]
 SHARED = [
@@ -134,4 +134,12 @@ notes = {}
 for name in ("acme", "globex"):
     with schema_context(name):
         notes[name] = sorted(Note.objects.values_list("text", flat=True))
+with eager(landed):
+    with transaction.atomic():
+        for name in ("acme", "globex"):
+            with schema_context(name):
+                ship.later(8)
+    for name in ("acme", "globex"):
+        with schema_context(name):
+            assert Note.objects.filter(text="shipped").count() == 2
 sys.stdout.write(json.dumps([notes, sorted(seen)]))

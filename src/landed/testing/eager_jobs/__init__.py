@@ -1,0 +1,1 @@
+"""``eager``, which runs jobs at their commit. Start with jobs.py."""
