@@ -19,10 +19,8 @@ def read_decorator() -> str:
 
 
 def read_django_decorator() -> str:
-    """Return the decorator for Django, which has no broker, no ``with`` line and no ``db``."""
-    code = re.sub(r"(?m)^broker = .*\n", "", read_decorator())
-    code = re.sub(r"(?m)^ *with broker.*\n    ", "", code)
-    return code.replace("later(db, ", "later(")
+    """Return the decorator with Django's ``enqueue``, which replaces the one for SQLAlchemy."""
+    return read_decorator() + read_block("job.later(*args, **kwargs)")
 
 
 def read_worker_command() -> list[str]:
