@@ -38,7 +38,7 @@ def generate(rng: random.Random) -> tuple[list[Spec], list[tuple]]:
     for index in range(count := 4):
         atomic = rng.random() < 0.6
         options = {"atomic": atomic, **rng.choice([{}, {}, {"key": "{name}"}, {"debounce": True}])}
-        if atomic and rng.random() < 0.25:
+        if atomic and rng.random() < 0.35:
             options = {"atomic": True, "batch": 5}
         if rng.random() < 0.7:
             options["retries"] = rng.randint(0, 2)
@@ -54,7 +54,7 @@ def generate(rng: random.Random) -> tuple[list[Spec], list[tuple]]:
             if target > index:
                 choices += [("later", target, "child", 0)] * 3
                 choices += [("later", target, "child", 1), ("savepoint", target, "undone", 0)]
-                choices += [("without cause", target)] * ("batch" in options)
+                choices += [("without cause", target)] * 6 * ("batch" in options)
                 choices += [("forget commit", target)] * (not atomic)
             elif "key" in options:
                 choices += [("own key", target)]
@@ -70,6 +70,8 @@ def generate(rng: random.Random) -> tuple[list[Spec], list[tuple]]:
             ["later"] * 4 + ["savepoint", "many", "cancel", "commit", "commit", "rollback"]
         )
         test.append((verb, *call))
+        if verb == "later" and rng.random() < 0.2:
+            test += [("cancel", *call), ("later", *call)]
     return specs, [*test, ("commit",)]
 
 
