@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import functools
 import inspect
+from datetime import date
 from typing import Any
 
 from landed._internal.errors import ConfigurationError
@@ -62,13 +63,15 @@ def _rename(value: Any, dumped: Any) -> Any:
 
 
 def to_plain(value: Any) -> Any:
-    """Convert a Pydantic model or a subclass of ``str`` to JSON data. Used as msgspec's ``enc_hook``.
+    """Convert a Pydantic model, or a subclass of ``str`` or ``date``, to JSON data. Used as msgspec's ``enc_hook``.
 
     Raises:
-        ConfigurationError: The value is neither.
+        ConfigurationError: The value is none of these.
     """
     if isinstance(value, str):
         return str.__str__(value)  # str() returns Django's SafeString unchanged
+    if isinstance(value, date):  # as from freezegun. msgspec writes UTC as Z
+        return value.isoformat().replace("+00:00", "Z")
     if is_model(value):
         return value.model_dump(mode="json", by_alias=not accepts_field_names())
     if type(value).__module__ == "django.utils.functional" and hasattr(type(value), "casefold"):
