@@ -33,7 +33,7 @@ def load_guide(**names) -> Page:
     page = Page(GUIDE, **names)
     page.run_sync("def task(")
     if "db" in names:
-        page.run_sync("db.engine.url")
+        page.run_sync("db.engine.engine.url")
     return page
 
 

@@ -87,6 +87,9 @@ class Call:
         wait_until(self.read_outcome, f"the end of {self._task.name}")
         return self.read_outcome()
 
+    def count_failure_hooks(self):
+        return len(read_records(f"failures of {self.handle.id if IS_CELERY else self.handle.key}"))
+
     def observe(self, name):
         observed[name] = [self.wait(), read_records(name)]
 
@@ -123,6 +126,8 @@ def observe_failures():
     mail = Call(shop.send_mail, f"{SETTINGS['queue']}@example.org")
     for name, call in calls.items():
         call.observe(name)
+    wait_until(calls["retry"].count_failure_hooks, "the hook for a failure")
+    observed["failure hooks with retries"] = calls["retry"].count_failure_hooks()
     observed["mail with a lost reply"] = mail.wait()
 
 
@@ -166,7 +171,7 @@ def observe_arguments():
     Call(shop.note_repr, "JSON", {"ids": [1, 2.5], "note": None, "é": True}).observe("JSON")
     values = [UUID(int=7), date(2030, 1, 2), Decimal("1.10")]
     Call(shop.note_annotated, "annotated", *values).observe("annotated")
-    for value in [*values, (1, 2), {7: 1}]:
+    for value in [*values, (1, 2), {7: 1}, b"pdf"]:
         name = f"unannotated {type(value).__name__}"
         try:
             call = Call(shop.note_repr, name, value)
@@ -199,6 +204,7 @@ def observe_sqlalchemy_shop():
     # They are enqueued first, so a worker that served their queue would run them before the others.
     reports = [Call(shop.build_report, f"build {number}") for number in range(3)]
     reports += [Call(shop.send_report, f"send {number}") for number in range(3)]
+    poll = Call(shop.poll_reports)
     crash, *neighbors = [Call(shop.crash, neighbor) for neighbor in range(6)]
     with run_worker():
         # No other scenario runs meanwhile, so that a process's death cannot interrupt it.
@@ -216,10 +222,16 @@ def observe_sqlalchemy_shop():
             landed=["--queues=reports", "--processes=1"],
         ):
             observed["queue with a worker"] = [report.wait() for report in reports]
+            poll.wait()
+        observed["a poll waits for the backlog"] = read_records("reports at the poll") == [6]
         labels = read_records("reports")
         observed["reports"] = sorted(labels)
         observed["starts in order"] = labels == sorted(labels)
         crash.observe("crash")
+        crash_hooks = crash.count_failure_hooks
+        if IS_CELERY:  # its parent process calls the hook after it has stored the failure
+            wait_until(crash_hooks, "the hook for a crash")
+        observed["failure hooks after a crash"] = crash_hooks()
         limited.observe("hook")
         observed["outcomes behind a crash"] = [neighbor.wait() for neighbor in neighbors]
         observed["runs behind a crash"] = sorted(read_records("neighbors"))

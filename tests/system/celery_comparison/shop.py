@@ -41,7 +41,7 @@ if SETTINGS["framework"] == "django":
     django.setup()
 
 if IS_CELERY:
-    from celery import Celery, current_task
+    from celery import Celery, current_task, signals
 
     # The result backend only shows when a task has ended.
     app = Celery("shop", broker=SETTINGS["redis"], backend=SETTINGS["redis"])
@@ -54,6 +54,10 @@ if IS_CELERY:
 
     def count_retries():
         return current_task.request.retries
+
+    @signals.task_failure.connect
+    def on_failure(task_id, **_):
+        record(f"failures of {task_id}", 1)
 
 else:
     from landed import Landed, Retry, current_attempt
@@ -76,6 +80,14 @@ else:
 
     def count_retries():
         return current_attempt().number - 1
+
+    @landed.around
+    def on_failure(attempt):
+        try:
+            yield
+        except Exception:
+            record(f"failures of {attempt.key}", 1)
+            raise
 
 
 def record(name, value):
@@ -179,6 +191,11 @@ def build_report(label):
 @task(celery={"queue": "reports"}, landed={"queue": "reports"})
 def send_report(label):
     record("reports", label)
+
+
+@task(celery={"queue": "reports"}, landed={"queue": "reports"})
+def poll_reports():
+    record("reports at the poll", len(read_records("reports")))
 
 
 def export(name):

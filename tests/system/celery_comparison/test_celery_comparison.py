@@ -89,6 +89,10 @@ DIFFERENT = {
         ["failed", ["started"]], ["succeeded", ["started", "finished"]], "`time_limit`"
     ),
     "starts in order": Difference(True, False, "order of their calls"),
+    "a poll waits for the backlog": Difference(True, False, "overtakes its own backlog"),
+    "failure hooks with retries": Difference(1, 4, "also see errors that are retried"),
+    "failure hooks after a crash": Difference(1, 0, "Neither runs after a crash"),
+    "unannotated bytes": Difference(["succeeded", ["b'pdf'"]], "delay raises", "`bytes`"),
     "Django's rollback": Difference(["succeeded", [1]], ["discarded", []], "rollback discards"),
     "unannotated UUID": Difference(
         ["succeeded", ["UUID('00000000-0000-0000-0000-000000000007')"]], "delay raises", "`UUID`"
@@ -193,7 +197,8 @@ def test_tasks_differ_from_celerys_only_as_the_guide_says(observed):
 
 
 def test_the_guide_names_each_difference():
-    assert guide.find_unmentioned(*(difference.phrase for difference in DIFFERENT.values())) == []
+    phrases = [difference.phrase for difference in DIFFERENT.values()]
+    assert guide.find_unmentioned(*phrases, "skipped 02:30", "repeated hour") == []
 
 
 # --- Schedules ------------------------------------------------------------------------------------
