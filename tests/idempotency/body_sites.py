@@ -12,7 +12,7 @@ Each has these routes, and counts their starts:
 The header ``Before`` selects what a middleware does first: ``read`` the body, ``parse`` the form,
 or ``gunzip`` it. In Django, it can also ``stop`` parsing, ``rewrite`` the body to a shorter one, ``bypass``
 Django's stream, or ``inflate`` the body as Sentry's middleware did. In FastAPI, it can ``keep`` a request
-of its own, which the route then reads.
+of its own, which the route then reads, or ``pump`` the body into a queue.
 """
 
 import asyncio
@@ -181,6 +181,7 @@ class BodySite:
 
         async def receive():
             nonlocal has_ended
+            await asyncio.sleep(0)  # lets other tasks run, as a network does
             if has_ended:
                 await asyncio.Event().wait()
             packet = connection.read_packet()
@@ -295,11 +296,26 @@ class FastApiBodySite(BodySite):
 
 
 def _keep_request(app):
-    """Return a middleware that creates a request of its own, as dishka's does."""
+    """Return a middleware that creates a request of its own, as dishka's does.
+
+    Or it reads ahead in a task, as middleware does that cancels a request when its client leaves.
+    """
 
     async def serve(scope, receive, send):
         scope["kept"] = fastapi.Request(scope, receive)
-        await app(scope, receive, send)
+        if scope["kept"].headers.get("before") != "pump":
+            return await app(scope, receive, send)
+        messages = asyncio.Queue()
+
+        async def pump():
+            while True:
+                messages.put_nowait(await receive())
+
+        task = asyncio.create_task(pump())
+        try:
+            return await app(scope, messages.get, send)
+        finally:
+            task.cancel()
 
     return serve
 

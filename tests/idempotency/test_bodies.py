@@ -220,11 +220,14 @@ def test_a_request_that_is_cut_off_does_not_start_or_use_its_key(site, kind, siz
     gc.collect()
 
 
-@pytest.mark.parametrize("size", [0, MIB, MIB + 1, 3 * MIB, 17 * MIB])
+@pytest.mark.parametrize("size", [0, 500_000, MIB, MIB + 1, 3 * MIB, 17 * MIB])
 def test_a_route_reads_the_whole_body_that_landed_has_read_first(site, size):
     body = random.randbytes(size)
     assert site.send("/raw", body, chunk_bytes=300_001).body == digest([body])
     assert site.send("/raw", body, {"idempotency-key": "2", "before": "keep"}).body == digest(
+        [body]
+    )
+    assert site.send("/raw", body, {"idempotency-key": "3", "before": "pump"}).body == digest(
         [body]
     )
     if not site.is_asgi:
@@ -281,6 +284,15 @@ def test_an_upload_with_a_refreshed_csrf_token_is_a_retry(site, is_token_first):
         parts = [("photo", bytes(2 * MIB)), (field, token)]
         response = site.send("/form", *encode_form(*parts[:: -1 if is_token_first else 1]))
         assert (response.status, response.body, site.starts) == (200, b"[2097152]", 1)
+
+
+@on_wsgi
+def test_a_large_urlencoded_form_with_a_refreshed_token_at_its_end_is_a_retry(site):
+    field = b"csrfmiddlewaretoken" if DJANGO_DATABASE else b"csrf_token"
+    for token in (b"one", b"two"):
+        body = b"image=%b&%b=%b" % (b"x" * 2 * MIB, field, token)
+        response = site.send("/deny", body, {"content-type": "application/x-www-form-urlencoded"})
+        assert (response.status, site.starts) == (403, 1)
 
 
 STORED_BY_0_5 = {

@@ -147,12 +147,18 @@ class RecordedBody:
         self._urlencoded_token = (
             f"{token_field}=".encode() if is_urlencoded and token_field else b""
         )
+        self._has_token = False
+        self._last_bytes = b""
         self._digest = _UploadDigest(find_delimiter(content_type), token_field)
 
     def add(self, chunk: bytes) -> None:
         """Record the next bytes."""
         was_upload = self._is_upload
         self.size += len(chunk)
+        if token := self._urlencoded_token:
+            window = self._last_bytes + chunk
+            self._has_token |= token in window
+            self._last_bytes = window[-len(token) :]
         if self._is_upload:
             if not was_upload:  # most bodies are small, and need no digest
                 self._digest.add(self.prefix)
@@ -162,8 +168,7 @@ class RecordedBody:
     def digest_upload(self) -> bytes:
         """Return the digest of an upload that has ended, or ``b""`` for a body of another size."""
         # A URL-encoded form has no parts from which its token could be omitted.
-        has_token = self._urlencoded_token and self._urlencoded_token in self.prefix
-        return self._digest.finish() if self._is_upload and not has_token else b""
+        return self._digest.finish() if self._is_upload and not self._has_token else b""
 
     @property
     def _is_upload(self) -> bool:
