@@ -18,7 +18,7 @@ WORKERS ?= 4
 PYTEST := $(BIN)/python -m pytest -n $(WORKERS) --dist worksteal -q
 
 .DEFAULT_GOAL := help
-.PHONY: help setup setup-ci demo test test-main test-slow test-deployment test-upgrade test-ordinary test-cluster test-hosting test-brokers test-debian-postgres dist test-dist test-versions test-release long explore conform check bench sizing clean pins
+.PHONY: help setup setup-ci demo cells test test-main test-slow test-deployment test-upgrade test-ordinary test-cluster test-hosting test-brokers test-debian-postgres dist test-dist test-versions test-release long explore conform check bench sizing clean pins
 
 help: ## Print this list
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z-]+):.*## (.*)/  make \1\t\2/' | expand -t 30
@@ -56,6 +56,9 @@ setup-ci: $(VENV)/.slow $(VENV)/.hosting $(VENV)/.release $(VENV)/.docs ## Insta
 demo: $(VENV)/.demo ## Start the demo and print its URL (no services needed)
 	@echo "Starting the demo. Stop it with Ctrl-C."
 	@$(BIN)/python -m demo
+
+cells: setup ## Start the example of two cells; needs haproxy; options: ARGS=--help
+	@$(BIN)/python -m examples.applications.cells.local $(ARGS)
 
 test: setup ## The checks and the main test suite, in under five minutes
 	@$(MAKE) --no-print-directory --jobs 2 check test-main
@@ -178,7 +181,7 @@ sizing: setup ## Measure the tables of docs/operations/sizing.md; options: ARGS=
 	$(BIN)/python -m benchmarks.sizing $(ARGS)
 
 clean: ## Remove .venv and all build output
-	rm -rf $(VENV) .landed-demo build dist
+	rm -rf $(VENV) .landed-demo .landed-cells build dist
 
 pins: setup-ci ## Write the installed versions into constraints.txt
 	(echo "# Versions that were tested together: names and versions only. Renew: make pins"; \
