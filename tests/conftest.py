@@ -34,8 +34,17 @@ from tests.support.databases import (  # noqa: F401  # fixtures and a hook
 from tests.support.logs_on_postgres import LogDatabase
 from tests.support.statement_cache import share_compiled_statements
 
-# The conformance suite is not in test modules, so pytest would not explain its failed assertions.
-pytest.register_assert_rewrite("tests.log.conformance.suite")
+# These are not test modules, so pytest would not explain their failed assertions.
+pytest.register_assert_rewrite(
+    "tests.db.migration_steps",
+    "tests.log.conformance.suite",
+    "tests.support.pgbouncer",
+    "tests.support.replay_shop",
+    "tests.support.tutorial",
+    "tests.system.end_to_end.billing_checks",
+    "tests.system.log.killed_writer",
+    "tests.worker.enqueuing_shop",
+)
 
 # Hypothesis uses fixed seeds and no deadlines, so results are reproducible. `make long` uses random
 # seeds, and stores the failures that it finds.

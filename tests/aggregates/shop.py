@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import shutil
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import AsyncIterator, Mapping
+from contextlib import asynccontextmanager
 from dataclasses import replace
 from typing import Any
+from uuid import uuid4
 
-from landed import Landed, Rejected
+from landed import Key, Landed, Rejected
 from landed.aggregates import Event, Store, Value
 from landed.cli.app import run
 
@@ -111,3 +113,16 @@ def back_up(log: str, backup: str) -> None:
     """Copy a closed SQLite log to another URL, and mark the copy as restored."""
     path = shutil.copy(log.removeprefix("sqlite:///"), backup.removeprefix("sqlite:///"))
     assert run(["log", "restored", path]) == 0
+
+
+@asynccontextmanager
+async def started(log: str, **options) -> AsyncIterator[Shop]:
+    shop = Shop(log, **options)
+    try:
+        yield shop
+    finally:
+        await shop.landed.close()
+
+
+def new_key() -> Key:
+    return Key.shared(str(uuid4()))

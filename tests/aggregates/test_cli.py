@@ -4,37 +4,21 @@ from __future__ import annotations
 
 import asyncio
 import sqlite3
-import sys
 from contextlib import closing
 from pathlib import Path
-from types import SimpleNamespace
 
 import pytest
 from sqlalchemy import create_engine
 
-from landed import Key, Landed, Rejected, Tenants
+from landed import Landed, Rejected, Tenants
 from landed.aggregates import Store
-from tests.aggregates.shop import Card, Shop, add, evolve_card
-from tests.aggregates.test_handlers import recording, redeem
+from tests.aggregates.command_line import SECRET, cli, fill
+from tests.aggregates.handled_cards import recording, redeem
+from tests.aggregates.shop import Card, Shop, evolve_card
 from tests.support.databases import on_postgres, on_sqlite
-from tests.support.internals import receipts, run
+from tests.support.internals import receipts
 
-SECRET = "a private product"
-
-
-@pytest.fixture
-def cli(monkeypatch, capsys):
-    """Return a function that runs a command with ``--app``, and returns its exit code and output."""
-
-    def call(landed: Landed, command: str) -> tuple[int, str]:
-        monkeypatch.setitem(sys.modules, "cli_shop", SimpleNamespace(landed=landed))
-        return run([*command.split(), "--app", "cli_shop:landed"]), "".join(capsys.readouterr())
-
-    return call
-
-
-def fill(shop: Shop, cart: str, product: str = SECRET) -> None:
-    shop.store.execute_sync(shop.carts[cart], add, product, key=Key.shared(product))
+__all__ = ["cli"]  # a fixture
 
 
 def stored_bytes(folder: Path) -> bytes:

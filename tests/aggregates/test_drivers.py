@@ -16,12 +16,11 @@ from landed import Problem, StorageError
 from landed.aggregates import commands
 from landed.cli.app import run
 from landed.log import RetryPolicy
-from tests.aggregates.shop import Shop, issue, redeem
-from tests.aggregates.test_commands import new_key
+from tests.aggregates.shop import Shop, issue, new_key, redeem
 from tests.support import forked
 from tests.support.logs_on_postgres import DRIVERS, create_application_engine, dsn
+from tests.support.postgres_admin import query_server, role
 from tests.support.standby import server_setting
-from tests.system.log.test_postgres_faults import query_server, role
 
 pytestmark = pytest.mark.real_loop
 

@@ -2,65 +2,16 @@
 
 from __future__ import annotations
 
-import asyncio
-from contextlib import asynccontextmanager
 from uuid import uuid4
 
 import pytest
-from sqlalchemy import select
-from sqlalchemy.orm import Session
 
-from landed import ConfigurationError, Key, Rejected
-from landed.aggregates import AggregateEvent, Store
+from landed import ConfigurationError, Rejected
 from landed.log import AggregateKey, Event, FeedRead, Write
-from tests.aggregates.shop import Card, Issued, Redeemed, back_up, evolve_card
+from tests.aggregates.handled_cards import Cards, Killed, recording, redeem
+from tests.aggregates.shop import Card, Issued, Redeemed, back_up
 from tests.support.databases import on_sqlite
 from tests.support.internals import tasks as task_rows
-from tests.support.sample_app import SampleApp, note
-
-
-def redeem(_card: Card, cents: int) -> list[Redeemed]:
-    return [Redeemed(cents)]
-
-
-class Killed(BaseException):
-    """The end of a worker process."""
-
-
-class Cards(SampleApp):
-    """An application whose log is in its database, or beside it."""
-
-    def __init__(self, db, driver: str | None = None, log: str | None = None) -> None:
-        super().__init__(db, driver)
-        self.store = Store(self.landed, log)
-        self.cards = self.store.aggregate("card", Card(), evolve_card)
-
-    def record(self, *events, name: str = "record", **options) -> None:
-        @self.store.on(self.cards, *events, name=name, **options)
-        def record(event: AggregateEvent, db: Session) -> None:
-            db.execute(note(f"{name} {event.aggregate_id} {event.data.cents}"))
-
-    async def do(self, function, card: str, cents: int) -> None:
-        await self.store.execute(self.cards[card], function, cents, key=Key.shared(str(uuid4())))
-
-    async def work_until(self, count: int) -> list[str]:
-        """Work until there are that many rows. PostgreSQL's feed waits for other tests' transactions."""
-        await self.work()
-        async with asyncio.timeout(30):
-            while len(self.notes()) < count:
-                await self.work()
-        return self.notes()
-
-    def rows(self, table) -> list:
-        with self.db.engine.connect() as conn:
-            return list(conn.execute(select(table)))
-
-    def kill_at(self, point: str | None) -> None:
-        def on_event(name, fields) -> None:
-            if name == "crash_point" and fields["point"] == point:
-                raise Killed
-
-        self.landed.runtime.on_event = on_event
 
 
 async def append(cards: Cards, key: AggregateKey, type_major: int, value: bytes) -> None:
@@ -68,14 +19,6 @@ async def append(cards: Cards, key: AggregateKey, type_major: int, value: bytes)
     event = Event.new(type_major, value, client_seq=1, event_id=uuid4())
     write = Write.to(key, [event], client_id=uuid4(), expected_version=0)
     await cards.store._log.run_on_log(lambda log: log.write(write))
-
-
-@asynccontextmanager
-async def recording(db, *events, **options):
-    cards = Cards(db)
-    cards.record(*(events or [Redeemed]), **options)
-    async with cards:
-        yield cards
 
 
 @pytest.mark.slow

@@ -18,9 +18,8 @@ from landed.aggregates import Store
 from landed.cli.app import run
 from landed.fastapi import install
 from landed.flask import init_app
-from tests.aggregates.shop import Card, Shop, evolve_card, issue, redeem
-from tests.aggregates.test_cli import SECRET, cli, fill
-from tests.aggregates.test_commands import new_key
+from tests.aggregates.command_line import SECRET, cli, fill
+from tests.aggregates.shop import Card, Shop, evolve_card, issue, new_key, redeem
 from tests.support.sqlite import wal_url
 
 __all__ = ["cli"]

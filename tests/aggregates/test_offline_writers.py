@@ -15,9 +15,8 @@ from sqlalchemy.orm import Session
 
 from landed.aggregates import AggregateEvent, Event, Store, Value
 from landed.log import AsyncQueue, UndecodableEventError
-from tests.aggregates.shop import Card, Issued, issue
-from tests.aggregates.test_commands import started
-from tests.aggregates.test_handlers import Cards
+from tests.aggregates.handled_cards import Cards
+from tests.aggregates.shop import Card, Issued, issue, started
 from tests.support import forked
 from tests.support.sample_app import note
 

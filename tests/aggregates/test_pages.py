@@ -16,8 +16,8 @@ from landed.log import AggregateKey, Event, FeedRead, Read, Write, connect
 from landed.log.client.embedded import EmbeddedLog
 from landed.log.errors import ReadTimeoutError
 from landed.log.model import Part, ReadFilters
+from tests.aggregates.handled_cards import Cards, recording, run_loop
 from tests.aggregates.shop import Card, Redeemed
-from tests.aggregates.test_handlers import Cards, recording
 from tests.support.databases import on_sqlite
 from tests.support.sample_app import note
 
@@ -145,16 +145,6 @@ async def test_a_projection_halves_a_page_that_times_out(app_db, slow_link):
         amounts = await write_all(cards, [3, 1, 4, 2, 3])
         await run_loop(cards, "all")
         assert cards.notes() == list(map(str, amounts))
-
-
-async def run_loop(cards: Cards, name: str) -> None:
-    """Run one loop of a worker to the end of the log, without its pauses after a failure."""
-    (loop,) = [loop for loop in cards.landed.worker().loops if loop.name.endswith(name)]
-    for _ in range(100):
-        with suppress(StorageError, ReadTimeoutError):
-            if not await loop.run_once():
-                return
-    pytest.fail("The loop makes no progress.")
 
 
 @pytest.mark.slow

@@ -15,10 +15,10 @@ from sqlalchemy import Engine, event
 
 from landed import StorageError
 from landed.aggregates import crash_guard
-from tests.aggregates.test_projections import Release, move, with_worker
 from tests.support import forked
 from tests.support.databases import on_postgres, on_sqlite
 from tests.support.internals import run
+from tests.support.purses import Release, move, with_worker
 from tests.support.sample_app import until
 
 

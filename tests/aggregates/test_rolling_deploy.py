@@ -17,7 +17,7 @@ from landed.aggregates import Event, Store, readable_by_older_code
 from landed.fastapi import install
 from landed.log import UndecodableEventError
 from tests.aggregates.shop import Card
-from tests.aggregates.test_releases import Release
+from tests.aggregates.tills import Release
 from tests.support.serving import served
 
 

@@ -21,11 +21,11 @@ from sqlalchemy import delete, select, text, update
 from landed.cli import app as cli_app
 from landed.effects.store import records as contracts
 from landed.effects.store import records as effects
-from tests.ops.test_incidents import create_unknown_outcome
 from tests.support import forked, work_records
 from tests.support.async_drivers import async_url
 from tests.support.databases import APP_NAME, AppDb, on_postgres, on_sqlite
 from tests.support.deliveries import SECRET, TYPE, sign
+from tests.support.incident_records import create_unknown_outcome
 from tests.support.internals import audit_log
 from tests.support.internals import effects as effect_rows
 from tests.support.internals import quarantine as quarantined

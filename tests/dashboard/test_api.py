@@ -2,15 +2,14 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 import httpx
 import pytest
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
 
-from landed import Operator, ReceivedEvent
+from landed import ReceivedEvent
 from tests.support.async_drivers import ASYNC_DRIVERS
+from tests.support.dashboard_client import page_of, press, staff
 from tests.support.databases import AppDb
 from tests.support.sample_app import SampleApp, note
 
@@ -18,25 +17,6 @@ pytestmark = pytest.mark.slow
 
 DATABASES = ["postgres"]
 JSON = {"content-type": "application/json"}
-
-
-def staff(request: Any) -> Operator | None:
-    return Operator(name) if (name := request.headers.get("x-staff")) else None
-
-
-def page_of(app: SampleApp, who: str = "ann") -> httpx.AsyncClient:
-    transport = httpx.ASGITransport(app.landed.asgi(auth=staff))  # type: ignore[arg-type]
-    headers = {"x-staff": who} if who else {}
-    return httpx.AsyncClient(transport=transport, base_url="http://tests", headers=headers)
-
-
-async def press(
-    page: httpx.AsyncClient, matter: Any, do: str, why: str = "", key: str = "k", **approval: Any
-) -> Any:
-    wish = {"action": do, "reason": why, "version": matter["version"], **approval}
-    return await page.post(
-        f"/api/incidents/{matter['id']}", json=wish, headers={"idempotency-key": key}
-    )
 
 
 async def test_retrying_a_rejected_effect_in_the_dashboard_uses_a_new_idempotency_key(

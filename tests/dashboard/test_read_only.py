@@ -13,8 +13,8 @@ from landed import Operator
 from landed.db.tables import metadata
 from landed.fastapi import install
 from landed.flask import init_app
+from tests.support.dashboard_routes import list_routes
 from tests.support.sample_app import SampleApp
-from tests.system.cost.test_cost import list_routes
 
 pytestmark = pytest.mark.slow
 

@@ -22,8 +22,8 @@ from landed.db.deadlines import current_deadline
 from landed.db.engines import close_engine, derive_engine, sync_engine_of
 from tests.support.async_drivers import async_url
 from tests.support.databases import on_postgres
+from tests.support.recording_app import App, drained
 from tests.support.sample_app import until
-from tests.worker.test_dispatcher import App, drained
 
 INSERT = text("INSERT INTO notes VALUES (1)")
 COUNT = text("SELECT count(*) FROM notes")

@@ -22,8 +22,8 @@ from tests.support.counting_proxy import CountingProxy
 from tests.support.databases import AppDb
 from tests.support.faulty_proxy import FaultyProxy
 from tests.support.pooler import pooled
+from tests.support.recording_app import App, drained
 from tests.support.sample_app import until
-from tests.worker.test_dispatcher import App, drained
 
 DATABASES = ["postgres"]
 COMBINED = "BEGIN SELECT"

@@ -12,7 +12,7 @@ from typing import Any
 
 import httpx
 import pytest
-from sqlalchemy import Connection, LargeBinary, delete, select, text, type_coerce, update
+from sqlalchemy import Connection, LargeBinary, delete, select, type_coerce, update
 from sqlalchemy.orm import Session, sessionmaker
 
 from landed import (
@@ -35,11 +35,11 @@ from tests.support.internals import audit_log, meta, run, tables
 from tests.support.internals import tasks as task_rows
 from tests.support.keyed import run_keyed
 from tests.support.sample_app import SampleApp, note
+from tests.support.stored_values import PERSON, stored
 
 pytestmark = pytest.mark.slow
 
 ONE, TWO = (base64.b64encode(bytes([n]) * 32).decode() for n in (1, 2))
-PERSON = "ann.smith@example.org"
 
 
 def set_keys(*keys: str) -> None:
@@ -83,25 +83,6 @@ def create_app(db: AppDb) -> SampleApp:
 
 def refund(id: str, **more: Any) -> dict[str, Any]:
     return {"id": id, "customer": "cus_1", "email": PERSON, **more}
-
-
-def stored(db: AppDb) -> dict[str, set[bytes]]:
-    """Return the raw values in Landed's tables, by table and column."""
-    found: dict[str, set[bytes]] = {}
-    with db.engine.connect() as conn:
-        listed = (
-            "SELECT table_name FROM information_schema.tables WHERE table_schema = 'landed'"
-            if db.is_postgres
-            else "SELECT name FROM sqlite_master WHERE type = 'table' AND name LIKE 'landed%'"
-        )
-        schema = "landed." if db.is_postgres else ""
-        for table in conn.execute(text(listed)).scalars().all():
-            for row in conn.execute(text(f"SELECT * FROM {schema}{table}")).mappings():
-                for column, value in row.items():
-                    is_bytes = isinstance(value, bytes | memoryview)
-                    plain = bytes(value) if is_bytes else str(value).encode()
-                    found.setdefault(f"{table}.{column}", set()).add(plain)
-    return found
 
 
 def in_files(db: AppDb) -> bool:

@@ -27,6 +27,7 @@ from landed import Api, ConfigurationError, Landed, ReceivedEvent
 from landed.fastapi import Capabilities, install, key_router
 from landed.providers import StandardWebhooks
 from landed.worker.dispatch.dispatcher import QueueRunner
+from tests.db.outages import SECRET, until
 from tests.support import postgres
 from tests.support.faulty_proxy import FaultyProxy, Link
 from tests.support.sqlite import wal_url
@@ -34,7 +35,6 @@ from tests.support.sqlite import wal_url
 pytestmark = pytest.mark.slow
 
 TIMEOUT_S = 2
-SECRET = "whsec_" + "c2FtcGxl" * 4
 NOTE = text("INSERT INTO notes VALUES (:note)")
 SLEEPING = (
     "SELECT 1 FROM pg_stat_activity WHERE datname = current_database() AND wait_event = 'PgSleep'"
@@ -165,12 +165,6 @@ class Shop:
 
         self.proxy.before_commit = cut
         return is_cut
-
-
-async def until(condition: Callable[[], Any]) -> None:
-    async with asyncio.timeout(90):
-        while not (await found if inspect.isawaitable(found := condition()) else found):
-            await asyncio.sleep(0.1)
 
 
 @pytest.fixture

@@ -37,8 +37,7 @@ from landed.log import (
 )
 from landed.providers import StandardWebhooks
 from tests.aggregates.shop import Card, Issued, evolve_card, issue
-from tests.db.test_outages import SECRET, until
-from tests.inbox.test_broker import Memory, structured
+from tests.db.outages import SECRET, until
 from tests.support import forked
 from tests.support.logs_on_postgres import (
     DRIVERS,
@@ -47,6 +46,7 @@ from tests.support.logs_on_postgres import (
     create_application_engine,
     dsn,
 )
+from tests.support.memory_broker import Memory, structured
 from tests.support.standby import absent_standby, cancelled_waits
 
 pytestmark = pytest.mark.slow

@@ -9,8 +9,8 @@ from sqlalchemy.orm import Session
 from landed import NotFound
 from landed.effects import Contract, Fence
 from landed.outbox import Delivered
-from tests.effects.test_next_step import Shop
 from tests.support.databases import on_postgres, on_sqlite
+from tests.support.effect_shop import Shop
 from tests.support.internals import order_heads
 from tests.support.internals import tasks as task_rows
 

@@ -13,9 +13,9 @@ import pytest
 from landed import Api, ConfigurationError, Rejected
 from landed.log import NotSentError
 from landed.providers import Stripe
-from tests.effects.test_outcome_rules import fake_api, run
-from tests.outbox.test_sinks import serving, status
+from tests.effects.effect_runs import fake_api, run
 from tests.support.databases import on_sqlite
+from tests.support.raw_server import serving, status
 from tests.support.sdk_clients import CLIENTS, serve
 
 DAY = timedelta(days=1)

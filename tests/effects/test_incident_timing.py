@@ -1,41 +1,18 @@
 """When an unknown outcome that Landed still checks opens an incident."""
 
 import asyncio
-from contextlib import asynccontextmanager
 
 import httpx
 import pytest
-from sqlalchemy import func, select, update
+from sqlalchemy import update
 
 from landed import InProgress, NotFound
-from landed.db.tables import effects, incidents, reconciliations
+from landed.db.tables import effects, incidents
 from landed.effects import Contract, Fence
-from landed.testing import harness
-from tests.effects.test_next_step import DAY, Shop
 from tests.support.databases import LONG_BACKOFF_S, on_sqlite
+from tests.support.effect_shop import DAY, Shop, age_checks, simulate
 
 pytestmark = pytest.mark.slow
-
-
-def age_checks(app_db, seconds=300):
-    """Move the start of each unknown outcome, and its checks, into the past."""
-    with app_db.engine.begin() as conn:
-        for column in (effects.c.key_known_since, reconciliations.c.checked_at):
-            conn.execute(update(column.table).values({column: column - seconds * 1_000_000}))
-
-
-@asynccontextmanager
-async def simulate(shop, effect):
-    """Yield a function that lets seconds pass, and returns how many incidents have ever opened."""
-    with shop.sessions.kw["bind"].begin() as conn:
-        async with harness(shop.landed, conn) as world:
-            world.respond(effect, shop._record_and_respond)
-
-            async def wait(seconds):
-                await world.settle(after=seconds)
-                return conn.scalar(select(func.count()).select_from(incidents))
-
-            yield wait
 
 
 async def find_nothing(api, order: int, revision: int = 0):

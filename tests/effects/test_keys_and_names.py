@@ -12,11 +12,11 @@ from sqlalchemy.orm import Session
 
 from landed import PayloadMismatchError
 from landed.providers import Stripe
-from tests.db.test_encryption import stored
-from tests.effects.test_outcome_rules import fake_api, run
+from tests.effects.effect_runs import fake_api, run
 from tests.support import internals
 from tests.support.databases import on_sqlite
-from tests.worker.test_pauses import change, request
+from tests.support.pauses import change, request
+from tests.support.stored_values import stored
 
 
 @pytest.mark.slow

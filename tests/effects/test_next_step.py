@@ -3,42 +3,14 @@
 import asyncio
 from datetime import timedelta
 
-import httpx
 import pytest
 from sqlalchemy import update
-from sqlalchemy.orm import Session
 
-from landed import Api, ConfigurationError, NotFound, Result
+from landed import ConfigurationError, NotFound
 from landed.effects import Contract, Fence
 from tests.support.databases import on_sqlite
+from tests.support.effect_shop import DAY, Shop
 from tests.support.internals import effects
-from tests.support.sample_app import SampleApp
-
-DAY = timedelta(days=1)
-
-
-class Shop(SampleApp):
-    """An application whose provider responds with ``statuses[path]``, or else with 200."""
-
-    def __init__(self, db, **options):
-        super().__init__(db)
-        self.statuses, self.results = {}, []
-        self.api = Api("acme", "https://acme.example", **options)
-        self.api.transport = httpx.MockTransport(self._record_and_respond)
-        self.responses = lambda sent: httpx.Response(self.statuses.get(sent.url.path, 200), json=1)
-
-    def effect(self, name="charge", *, key="{order}", has_done=False, **options):
-        @self.landed.effect(self.api, name=name, key=key, **options)
-        async def write(api, order: int, revision: int = 0):
-            return await api.post(f"/{name}/{order}/{revision}")
-
-        if has_done:
-
-            @write.done
-            def record(result: Result, db: Session):
-                self.results.append(result)
-
-        return write
 
 
 @pytest.mark.slow

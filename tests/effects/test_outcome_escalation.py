@@ -18,9 +18,8 @@ from landed.db.tables import attempts, audit_log, incidents, tasks
 from landed.effects import Contract, StatusMap
 from landed.providers import Smtp, Stripe
 from landed.testing import harness
-from tests.effects.test_incident_timing import age_checks
-from tests.effects.test_next_step import DAY, Shop
 from tests.support.databases import LONG_BACKOFF_S, on_sqlite
+from tests.support.effect_shop import DAY, Shop, age_checks
 from tests.support.internals import effects, run
 from tests.support.sample_app import until
 

@@ -15,26 +15,12 @@ from sqlalchemy import select
 from landed import Api, ConfigurationError
 from landed.effects import Contract, KeySupport, StatusMap
 from landed.providers import Stripe
+from tests.effects.effect_runs import fake_api, run
 from tests.support.databases import LONG_BACKOFF_S, on_sqlite
 from tests.support.internals import tasks as task_rows
 from tests.support.sample_app import SampleApp
 
 DAY = timedelta(days=1)
-
-
-def fake_api(respond: Any, **options: Any) -> Api:
-    api = Api("bank", "https://bank.example", **options)
-    api.transport = httpx.MockTransport(respond)
-    return api
-
-
-async def run(app: SampleApp, effect: Any, *orders: int) -> list[str]:
-    """Enqueue the effect, run what is due, and return the states."""
-    with app.sessions.begin() as db:
-        for order in orders:
-            effect.later(db, order)
-    await app.work()
-    return [(await effect.get(order)).state for order in orders]
 
 
 @on_sqlite

@@ -13,7 +13,7 @@ import httpx
 import pytest
 
 from landed import Api
-from tests.effects.test_outcome_rules import run
+from tests.effects.effect_runs import run
 from tests.support.databases import on_sqlite
 from tests.support.pages import Page
 from tests.support.sdk_clients import serve

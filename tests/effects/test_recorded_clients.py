@@ -14,7 +14,7 @@ from landed import Api, ConfigurationError, Found
 from landed.effects import Contract, KeySupport
 from landed.effects.network.sdk_recording import BlockedWriteError
 from landed.providers import Smtp
-from tests.effects.test_outcome_rules import fake_api, run
+from tests.effects.effect_runs import fake_api, run
 from tests.support.databases import on_sqlite
 from tests.support.sdk_clients import CLIENTS, LOST, serve
 

@@ -8,9 +8,8 @@ import pytest
 from landed import Found, InProgress, NotFound
 from landed.db.tables import incidents
 from landed.effects import Contract, Fence
-from tests.effects.test_incident_timing import simulate
-from tests.effects.test_next_step import DAY, Shop
 from tests.support.databases import on_sqlite
+from tests.support.effect_shop import DAY, Shop, simulate
 from tests.support.sample_app import until
 
 FENCE = Contract(fence=Fence())

@@ -13,21 +13,19 @@ from typing import Any
 
 import httpx
 import pytest
-from prometheus_client import CollectorRegistry
 from sqlalchemy import create_engine, select, update
-from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session, sessionmaker
 
 from landed import ConfigurationError, Landed, ReceivedEvent, StorageError
 from landed.inbox import Message, MessageBatch
 from landed.inbox import reader as reader_module
-from landed.outbox import Delivered, NotDelivered
 from landed.testing import check_broker, settle
 from landed.worker.store import broker_status
-from tests.support.broker_peers import STRUCTURED, cloudevent
+from tests.support.broker_peers import STRUCTURED
 from tests.support.databases import on_sqlite
-from tests.support.internals import all_tasks, quarantine, receipts, tasks
-from tests.support.sample_app import SampleApp, note, until
+from tests.support.internals import all_tasks, receipts, tasks
+from tests.support.memory_broker import Memory, Warehouse, own_id, structured
+from tests.support.sample_app import note, until
 
 DATABASES = ["postgres"]
 
@@ -38,95 +36,15 @@ def _short_delays(monkeypatch):
     monkeypatch.setattr(reader_module, "RETRY_S", 0.01)
 
 
-class Memory:
-    """A queue that is both a reader and a sink."""
-
-    def __init__(self, *messages: Message) -> None:
-        self.messages = list(messages)
-        self.acknowledged = self.connections = self.open = 0
-        self.error: str | None = None
-        self.lag: int | None = None
-
-    async def read(self, group):
-        self.connections += 1
-        self.open += 1
-        try:
-            while self.error is None:
-                batch = self.messages[self.acknowledged :][:100]
-                async for one in self.deliver(batch):
-                    yield one
-                await asyncio.sleep(0.005)
-            raise ConnectionError(self.error)
-        finally:
-            self.open -= 1
-
-    async def deliver(self, batch):
-        yield MessageBatch(batch, self.lag)
-        self.acknowledged += len(batch)
-
-    async def send(self, message):
-        if self.error is not None:
-            return NotDelivered(self.error, kind="unavailable")
-        self.messages.append(Message(message.cloudevent()))
-        return Delivered()
-
-
 @dataclass
 class Line:
     count: int
-
-
-class Warehouse(SampleApp):
-    """Writes one note for each event of the types ``placed`` and ``cancelled``."""
-
-    def __init__(self, db, broker, driver=None, model: Any = Any, **options) -> None:
-        super().__init__(db, driver)
-        self.inbox = self.landed.inbox("orders", broker, **options)
-        self.seen: list[ReceivedEvent] = []
-
-        def handle(event: ReceivedEvent[model], db: Session) -> None:
-            self.seen.append(event)
-            db.execute(note(event.id))
-
-        async def handle_async(event: ReceivedEvent[model], db: AsyncSession) -> None:
-            await db.run_sync(lambda sync: handle(event, sync))
-
-        for type in ("placed", "cancelled"):
-            self.inbox.on(type, name=type)(handle_async if driver else handle)
-
-    async def resolve_all(self, action: str) -> int:
-        (incident,) = await self.incidents()
-        return await self.resolve(incident, action)
-
-    async def until_metric(self, name: str, value: int, **labels: str) -> None:
-        registry = CollectorRegistry()
-        registry.register(self.landed.metrics_collector())
-        while registry.get_sample_value(name, {"application": "tests", **labels}) != value:
-            await asyncio.sleep(0.02)
-
-    def quarantined(self) -> list[bytes]:
-        with self.db.engine.connect() as conn:
-            return list(
-                conn.scalars(
-                    select(receipts.c.body).join(
-                        quarantine, quarantine.c.receipt_id == receipts.c.receipt_id
-                    )
-                )
-            )
-
-
-def structured(id: str, data: Any = None, key: str | None = None, type="placed", **own) -> Message:
-    return Message(cloudevent(id, type, data, key).body, {"content-type": STRUCTURED}, **own)
 
 
 def binary(prefix: str, id: str, body: bytes, content_type="application/json") -> Message:
     attributes = {"specversion": "1.0", "source": "/peer", "id": id, "type": "placed"}
     headers = {prefix + name: value for name, value in attributes.items()}
     return Message(body, {**headers, "content-type": content_type})
-
-
-def own_id(message: Message) -> str | None:
-    return message.id
 
 
 @pytest.mark.parametrize(

@@ -10,10 +10,10 @@ from sqlalchemy.orm import Session
 from landed import ConfigurationError, Landed, ReceivedEvent
 from landed.providers import GitHub, Stripe
 from tests.support.databases import on_sqlite
-from tests.support.internals import SystemClock
 from tests.support.payments import StripeEvents
 from tests.support.sample_app import SECRET, SampleApp, note
 from tests.support.sdk_clients import LOST, serve
+from tests.support.shifted_clock import Clock
 
 EVERY_S = 600
 TYPES = ("charge.succeeded", "charge.refunded")
@@ -27,16 +27,6 @@ def stripe(monkeypatch):
     with serve(events) as (url, events.requests):
         monkeypatch.setenv("STRIPE_API_URL", url)
         yield events
-
-
-class Clock(SystemClock):
-    ahead_s = 0
-
-    def wall_ms(self):
-        return super().wall_ms() + self.ahead_s * 1000
-
-    def now_s(self):
-        return self.wall_ms() // 1000
 
 
 class Shop(SampleApp):

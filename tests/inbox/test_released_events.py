@@ -20,14 +20,14 @@ from sqlalchemy.pool import NullPool
 from landed import Landed, ReceivedEvent, Tenants
 from landed.inbox import handled_ids
 from landed.providers import Webhook
-from tests.db.test_encryption import stored
-from tests.inbox.test_conflicts import Bank, read
-from tests.ops.monitoring.test_on_incident import HOLD_COMMITS, WAITING
-from tests.ops.test_replays import APPROVED, SINCE, sync_and_async
-from tests.ops.test_retention import event_ids, expire
+from tests.support.conflict_bank import Bank, read
 from tests.support.databases import AppDb, on_postgres
+from tests.support.expiry import event_ids, expire
 from tests.support.internals import run
+from tests.support.lock_waits import HOLD_COMMITS, WAITING
+from tests.support.replay_shop import APPROVED, SINCE, sync_and_async
 from tests.support.sample_app import SampleApp, note, until
+from tests.support.stored_values import stored
 
 pytestmark = pytest.mark.slow
 

@@ -4,7 +4,6 @@ import asyncio
 import gc
 import os
 import signal
-from collections.abc import Callable
 from pathlib import Path
 from uuid import UUID
 
@@ -23,30 +22,11 @@ from landed.log.ids import AggregateKey
 from landed.log.limits import Limits
 from landed.log.storage.sqlite import SqliteStore, open_sqlite
 from landed.log.storage.sqlite.file import raise_restore_epoch
+from tests.internal.forked_child import in_child
 from tests.support.databases import AppDb, on_sqlite
 from tests.support.transactions import transact
 
 KEY = AggregateKey(UUID(int=1), UUID(int=2), UUID(int=3))
-
-
-def in_child(work: Callable[[], object]) -> str:
-    """Return the error that a forked child gets for an action, or "done" if there is none."""
-    own, theirs = os.pipe()
-    pid = os.fork()
-    if pid == 0:
-        signal.alarm(20)  # a child that waits for a thread it does not have
-        reported = "done"
-        try:
-            work()
-        except BaseException as error:  # noqa: BLE001  # whatever it is, the parent checks it
-            reported = f"{type(error).__name__}: {error}"
-        os.write(theirs, reported.encode())
-        os._exit(0)
-    os.close(theirs)
-    with os.fdopen(own) as reported:
-        response = reported.read()
-    os.waitpid(pid, 0)
-    return response
 
 
 def test_a_device_queue_raises_in_a_forked_child_and_still_works_in_the_parent(

@@ -20,7 +20,7 @@ from landed._internal.process import PerProcess
 from landed.aggregates import Store
 from landed.log.storage.sqlite import connections
 from tests.aggregates.shop import Card, Shop, evolve_card, issue
-from tests.internal.test_forks import in_child
+from tests.internal.forked_child import in_child
 from tests.support.databases import on_postgres
 
 pytestmark = pytest.mark.filterwarnings("ignore:This process .* is multi-threaded")

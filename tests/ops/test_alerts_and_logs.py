@@ -18,13 +18,13 @@ from landed.inbox import receipts
 from landed.inbox.classification import QuarantinedEvent, QuarantineReason
 from landed.testing import FaultyApi
 from tests.support import work_records
+from tests.support.billing_fixtures import bank, bus
 from tests.support.databases import APP_NAME, AppDb
 from tests.support.internals import SystemClock, all_tasks, incidents, quarantine
 from tests.support.internals import receipts as receipt_rows
 from tests.support.internals import tasks as task_rows
 from tests.support.work_records import invariants
 from tests.system.end_to_end.billing import billing
-from tests.system.end_to_end.test_webhook_to_charge import bank, bus
 
 pytestmark = pytest.mark.slow
 

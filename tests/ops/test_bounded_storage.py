@@ -40,17 +40,9 @@ from landed.providers import Stripe
 from landed.testing import harness
 from landed.testing.app_harness import Harness
 from landed.worker.store import tasks
-from tests.ops.test_retention import (
-    DAY,
-    POLICY,
-    aged,
-    event_ids,
-    expire,
-    handled_event,
-    settle,
-)
 from tests.support import work_records
 from tests.support.databases import AppDb, on_postgres
+from tests.support.expiry import DAY, POLICY, aged, event_ids, expire, handled_event, settle
 from tests.support.internals import OrderConflictError, all_tasks, tables
 from tests.support.keyed import run_keyed
 from tests.support.pages import Page

@@ -12,7 +12,7 @@ from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column
 from landed import Operator
 from landed.db.tables import attempts, incidents, tasks
 from landed.outbox import NotDelivered
-from tests.ops.monitoring.test_tracing import spans
+from tests.ops.recorded_spans import spans
 from tests.support.async_drivers import ASYNC_DRIVERS, async_url
 from tests.support.databases import on_postgres, on_sqlite
 from tests.support.sample_app import SampleApp

@@ -8,10 +8,9 @@ from sqlalchemy.pool import NullPool
 
 from landed import Found, NotFound
 from landed.ops.triage import bulk
-from tests.effects.test_incident_timing import age_checks
-from tests.effects.test_next_step import Shop
-from tests.ops.monitoring.test_on_incident import WAITING
 from tests.support.databases import LONG_BACKOFF_S, on_postgres
+from tests.support.effect_shop import Shop, age_checks
+from tests.support.lock_waits import WAITING
 from tests.support.sample_app import until
 
 # A lookup stores its result after it has locked its effect, and before it closes the incident.

@@ -1,6 +1,5 @@
 """What the search and the incident list show to an operator, without leaving work out silently."""
 
-import asyncio
 import json
 import re
 from contextlib import nullcontext
@@ -11,24 +10,16 @@ import pytest
 from sqlalchemy import event, update
 
 from landed import Landed, NotFound, Tenants
-from landed.cli.app import run
 from landed.db.tables import tasks
 from landed.ops import timeline
 from landed.outbox import Delivered, NotDelivered
-from tests.effects.test_next_step import Shop
+from tests.ops.operator_tools import cli
 from tests.support.databases import on_sqlite
+from tests.support.effect_shop import Shop
+
+__all__ = ["cli"]  # a fixture
 
 DATABASES = ["sqlite", "postgres"]
-
-
-@pytest.fixture
-def cli(app_db, capsys):
-    def command(line: str) -> str:
-        capsys.readouterr()
-        run([*line.split(), "--database", app_db.url])
-        return "".join(capsys.readouterr())
-
-    return lambda line: asyncio.to_thread(command, line)
 
 
 def headings(output: str) -> set[str]:

@@ -13,11 +13,11 @@ from landed import ReceivedEvent
 from landed.db.tables import effects
 from landed.ops.triage.incidents import IncidentList
 from landed.outbox import NotDelivered
-from tests.db.test_statements import rows_read
-from tests.effects.test_next_step import DAY, Shop
-from tests.inbox.test_conflicts import Bank
-from tests.ops.test_finding_work import cli  # noqa: F401
+from tests.ops.operator_tools import cli  # noqa: F401
+from tests.support.conflict_bank import Bank
 from tests.support.databases import LONG_BACKOFF_S, on_sqlite
+from tests.support.effect_shop import DAY, Shop
+from tests.support.row_reads import rows_read
 
 DATABASES = ["sqlite", "postgres"]
 

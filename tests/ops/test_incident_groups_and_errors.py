@@ -24,10 +24,10 @@ from landed.ops.triage.incidents import IncidentList
 from landed.outbox import Delivered, NotDelivered
 from landed.providers import Stripe
 from landed.testing import deliver, settle
-from tests.db.test_encryption import PERSON, stored
-from tests.effects.test_incident_timing import age_checks
 from tests.support.databases import LONG_BACKOFF_S, AppDb, on_sqlite
+from tests.support.effect_shop import age_checks
 from tests.support.internals import attempts, incidents, quarantine, run, tasks
+from tests.support.stored_values import PERSON, stored
 
 pytestmark = pytest.mark.slow
 

@@ -17,10 +17,10 @@ from typing import Any
 
 import pytest
 
-from tests.ops.test_replays import APPROVED, SINCE, Shop, driver, line, shop  # noqa: F401
 from tests.support import forked
 from tests.support.databases import on_sqlite
 from tests.support.internals import receipts, replays, tasks
+from tests.support.replay_shop import APPROVED, SINCE, Shop, driver, line, shop  # noqa: F401
 from tests.support.sample_app import SECRET
 
 pytestmark = pytest.mark.slow

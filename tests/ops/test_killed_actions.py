@@ -20,13 +20,13 @@ from landed.ops import audit as actions
 from landed.ops.monitoring import invariants
 from tests.ops import killed_actions
 from tests.ops.killed_actions import AFTER
-from tests.ops.test_retention import POLICY, aged, handled_event, settle
 from tests.support import work_records
+from tests.support.billing_fixtures import SQLITE_FIRST
 from tests.support.databases import APP_NAME, DIGEST_KEY, AppDb
+from tests.support.expiry import POLICY, aged, handled_event, settle
 from tests.support.internals import all_tasks, audit_log, markers
 from tests.support.internals import effects as effect_rows
 from tests.support.internals import receipts as receipt_rows
-from tests.system.end_to_end.test_webhook_to_charge import SQLITE_FIRST
 
 pytestmark = pytest.mark.slow
 

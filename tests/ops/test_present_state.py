@@ -16,10 +16,12 @@ from sqlalchemy.orm import Session
 from landed import Landed, NotFound, Operator, Tenants
 from landed.db.tables import attempts, effects, lineage, reconciliations, tasks
 from landed.outbox import NotDelivered
-from tests.effects.test_next_step import DAY, Shop
-from tests.ops.test_finding_work import cli  # noqa: F401  # a fixture
-from tests.ops.test_subjects import find
+from tests.ops.operator_tools import (
+    cli,  # noqa: F401  # a fixture
+    find,
+)
 from tests.support.databases import on_sqlite
+from tests.support.effect_shop import DAY, Shop
 from tests.support.marketplace import working
 from tests.support.sample_app import SampleApp, until
 

@@ -12,17 +12,16 @@ from sqlalchemy.orm import Session
 from landed import Landed, Tenants
 from landed.db.tables import tasks
 from landed.ops.data import retention
-from tests.ops.test_finding_work import cli  # noqa: F401  # a fixture
+from tests.ops.operator_tools import (
+    cli,  # noqa: F401  # a fixture
+    find,
+)
 from tests.support.databases import on_sqlite
 from tests.support.marketplace import working
 from tests.support.sample_app import SampleApp, until
 
 DATABASES = ["sqlite", "postgres"]
 # ruff: noqa: F811
-
-
-async def find(app, text):
-    return (await app.http("GET", "/api/find", params={"q": text})).json()
 
 
 def list_sections(page):

@@ -20,8 +20,8 @@ from sqlalchemy.orm import Session
 from landed import Key, Landed, Operator
 from landed._internal import keys as payload_keys
 from landed.fastapi import install
-from tests.db.test_encryption import stored
 from tests.support.internals import run
+from tests.support.stored_values import stored
 
 CALLER, SECRET = "ann@example", "s3cret-token"
 REVIEWED = {"reason": "checked the orders", "no_approver": True}

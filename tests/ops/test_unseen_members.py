@@ -10,8 +10,8 @@ import pytest
 from sqlalchemy import update
 
 from landed.cli.app import run
-from tests.effects.test_next_step import Shop
 from tests.support.databases import on_sqlite
+from tests.support.effect_shop import Shop
 from tests.support.internals import incidents
 
 

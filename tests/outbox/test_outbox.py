@@ -16,10 +16,11 @@ from sqlalchemy.orm import Session, sessionmaker
 from landed import ConfigurationError, Landed, ReceivedEvent
 from landed.outbox import Delivered, OutgoingMessage
 from landed.providers import CloudEvents
-from tests.outbox.test_publisher import Bus
-from tests.outbox.test_sinks import SECRET, serving, status
+from tests.outbox.shop import SECRET
+from tests.support.bus import Bus
 from tests.support.databases import on_sqlite
 from tests.support.keyed import run_keyed
+from tests.support.raw_server import serving, status
 from tests.support.sample_app import SampleApp
 from tests.support.sqlite import wal_url
 

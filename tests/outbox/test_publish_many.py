@@ -9,7 +9,7 @@ from sqlalchemy.orm import Session
 
 from landed import Batch, ReceivedEvent
 from landed.db.tables import tasks
-from tests.outbox.test_publisher import Bus
+from tests.support.bus import Bus
 from tests.support.databases import on_postgres, on_sqlite
 from tests.support.sample_app import SampleApp
 

@@ -4,16 +4,12 @@ from __future__ import annotations
 
 import asyncio
 import json
-import os
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
 from datetime import timedelta
 from typing import Any
-from unittest.mock import Mock, patch
+from unittest.mock import Mock
 
 import pytest
 from sqlalchemy import create_engine, select, update
-from sqlalchemy.orm import sessionmaker
 
 from landed import ConfigurationError, Landed
 from landed.db.tables import attempts, queues
@@ -21,90 +17,12 @@ from landed.ops.triage.incidents import IncidentList
 from landed.outbox import Delivered, NotDelivered, OutgoingMessage
 from landed.outbox.sinks import SendResult
 from landed.worker.dispatch.loops import Loop, WorkerRun
-from tests.support.databases import APP_NAME, DIGEST_KEY, AppDb
-from tests.support.internals import all_tasks, finished_tasks
+from tests.outbox.shop import Shop, loop_of, publish, publisher, shop
+from tests.support.bus import Bus
+from tests.support.databases import AppDb
+from tests.support.internals import finished_tasks
 from tests.support.internals import tasks as task_rows
 from tests.support.manual_worker import dispatch
-
-RETRIES = 4
-
-
-class Shop:
-    """An application with the outbox ``bus``. Each publisher is another process of it."""
-
-    def __init__(self, db: AppDb) -> None:
-        self.db, self.engine = db, db.engine
-        self.sessions = sessionmaker(db.open())
-        self.processes: list[Landed] = []
-        self.topic = self.process().outbox("bus", Bus())
-        self.processes[0].runtime.prepare()
-
-    def process(self) -> Landed:
-        self.processes.append(Landed(APP_NAME, self.sessions))
-        return self.processes[-1]
-
-    def outbox(self) -> list[Any]:
-        """Return all outbox rows, oldest first."""
-        with self.engine.connect() as conn:
-            return list(conn.execute(select(all_tasks).order_by(all_tasks.c.created_at)))
-
-
-@contextmanager
-def shop(db: AppDb) -> Iterator[Shop]:
-    with patch.dict(os.environ, LANDED_DIGEST_KEY=DIGEST_KEY.decode()):
-        made = Shop(db)
-        try:
-            yield made
-        finally:
-            for landed in made.processes:
-                landed.runtime.close()
-
-
-def loop_of(landed: Landed, queue: str, *, on_event: Any = None, clock: Any = None) -> Any:
-    """Start the application and return one loop of its worker, for the test to step through."""
-    landed.runtime.prepare()
-    if on_event is not None:
-        landed.runtime.on_event = on_event
-    if clock is not None:
-        object.__setattr__(landed.runtime.app_context, "clock", clock)
-    (loop,) = landed.worker(queues=[queue]).loops
-    return loop
-
-
-class Bus:
-    """A destination that records its messages, and returns the configured responses."""
-
-    def __init__(
-        self, response: Callable[[OutgoingMessage], SendResult | None] | None = None
-    ) -> None:
-        self.reached: list[OutgoingMessage] = []
-        self._response = response
-
-    async def send(self, message: OutgoingMessage) -> SendResult:
-        self.reached.append(message)
-        handed = None if self._response is None else self._response(message)
-        return Delivered({"n": len(self.reached)}) if handed is None else handed
-
-    async def close(self) -> None:
-        return
-
-    @property
-    def types(self) -> list[str]:
-        return [message.type for message in self.reached]
-
-
-def publisher(
-    made: Shop, bus: Any, *, on_event: Any = None, clock: Any = None, **options: Any
-) -> Any:
-    landed = made.process()
-    landed.outbox("bus", bus, **{"backoff": 0, "retries": RETRIES, **options})
-    return loop_of(landed, "publish:bus", on_event=on_event, clock=clock)
-
-
-def publish(made: Shop, *messages: tuple[str, str | None]) -> None:
-    for type, key in messages:
-        with made.sessions.begin() as db:
-            made.topic.publish(db, type, {"type": type}, key=key)
 
 
 def pump(*loops: Loop, run: Any = asyncio.run) -> int:
@@ -121,10 +39,6 @@ def pump(*loops: Loop, run: Any = asyncio.run) -> int:
 
 def once(loop: Loop) -> int:
     return asyncio.run(loop.run_once())
-
-
-def states(made: Shop) -> dict[str, str]:
-    return {row.type: row.state for row in made.outbox() if row.kind == "message"}
 
 
 def make_due(made: Shop) -> None:

@@ -4,9 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import json
-from collections.abc import AsyncIterator, Callable
-from contextlib import asynccontextmanager
-from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from typing import Any
 
@@ -18,10 +15,10 @@ from landed.inbox.events import Verified
 from landed.inbox.signatures import StandardScheme, verify
 from landed.outbox import Delivered, NotDelivered, OutgoingMessage
 from landed.outbox.sinks import HttpSink
-from tests.outbox.test_publisher import publish, publisher, shop, states
+from tests.outbox.shop import SECRET, publish, publisher, shop, states
 from tests.support.databases import AppDb
+from tests.support.raw_server import serving, status
 
-SECRET = "whsec_" + "c2VjcmV0" * 4
 OLD = SigningKey(id="old", secret=b"the old secret of 24 byt")
 NEW = SigningKey(id="new", secret=b"the new secret of 24 byt")
 MESSAGE = OutgoingMessage(
@@ -46,72 +43,6 @@ class FakeClock:
 
     def monotonic_ms(self) -> Any:
         return float(self.now_ms)
-
-
-@dataclass
-class Request:
-    headers: dict[str, list[str]]
-    body: bytes
-    line: str
-
-
-@dataclass
-class Server:
-    """A raw TCP server that counts its requests, and returns the configured responses."""
-
-    port: int = 0
-    connections: int = 0
-    requests: list[Request] = field(default_factory=list)
-
-    @property
-    def url(self) -> str:
-        return f"http://127.0.0.1:{self.port}/hook"
-
-
-Respond = Callable[[int], bytes | None]
-"""The response to each request, by its number from 0. None resets the connection."""
-
-
-def status(code: int, **headers: str) -> bytes:
-    lines = [f"HTTP/1.1 {code} X", "content-length: 0"]
-    lines += [f"{name.replace('_', '-')}: {value}" for name, value in headers.items()]
-    return ("\r\n".join(lines) + "\r\n\r\n").encode()
-
-
-@asynccontextmanager
-async def serving(response: Respond, *, reads: bool = True) -> AsyncIterator[Server]:
-    server = Server()
-
-    async def _serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        server.connections += 1
-        try:
-            while reads:
-                head = (await reader.readuntil(b"\r\n\r\n")).decode()
-                line, *lines = head.strip().split("\r\n")
-                headers: dict[str, list[str]] = {}
-                for each in lines:
-                    name, _, value = each.partition(":")
-                    headers.setdefault(name.lower(), []).append(value.strip())
-                body = await reader.readexactly(int(headers.get("content-length", ["0"])[0]))
-                server.requests.append(Request(headers, body, line))
-                output = response(len(server.requests) - 1)
-                if output is None:
-                    writer.transport.abort()
-                    return
-                writer.write(output)
-                if not output.endswith(b"\r\n\r\n"):
-                    break
-        except (asyncio.IncompleteReadError, ConnectionError):
-            pass
-        finally:
-            writer.close()
-
-    listening = await asyncio.start_server(_serve, "127.0.0.1", 0)
-    server.port = listening.sockets[0].getsockname()[1]
-    try:
-        yield server
-    finally:
-        listening.close()
 
 
 @pytest.fixture(params=["httpx", "aiohttp"])

@@ -15,7 +15,7 @@ from typing import Any
 
 from tools.docs.related import related_types
 
-from tests.project.test_public_api import PUBLIC_MODULES, is_from_landed
+from tests.project.public_surface import PUBLIC_MODULES, is_from_landed
 
 ROOT = Path(__file__).parents[2]
 EXPORTS = [

@@ -11,7 +11,7 @@ import pytest
 
 import landed
 import landed.log
-from tests.project.test_public_api import PUBLIC_MODULES
+from tests.project.public_surface import PUBLIC_MODULES
 
 
 @pytest.mark.parametrize("name", PUBLIC_MODULES)

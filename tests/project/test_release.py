@@ -12,7 +12,7 @@ import pytest
 
 from landed import __version__
 from landed._internal.errors import EXTRA_OF, install_hint
-from tests.project.test_public_api import PUBLIC_MODULES
+from tests.project.public_surface import PUBLIC_MODULES
 
 ROOT = Path(__file__).parents[2]
 WORKFLOWS = sorted((ROOT / ".github/workflows").iterdir())

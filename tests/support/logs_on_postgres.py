@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from dataclasses import dataclass, field
+from collections.abc import AsyncIterator, Iterator
+from contextlib import asynccontextmanager
+from dataclasses import dataclass, field, replace
 from itertools import count
 from typing import Any
 from urllib.parse import quote
@@ -18,7 +19,7 @@ from landed._internal.clock import SystemClock
 from landed.log.limits import Limits
 from landed.log.postgres.connections import create_pool, create_pool_like
 from landed.log.postgres.dsn import LOG_OPTIONS, Dsn, parse_dsn
-from landed.log.storage.postgres import PostgresEngine
+from landed.log.storage.postgres import PostgresEngine, open_postgres
 from tests.support.postgres import Cluster
 
 DATABASE = "logs"
@@ -118,3 +119,13 @@ async def open_on_driver(driver: str, address: Dsn, limits: Limits) -> PostgresE
     engine = PostgresEngine(pool, address.options, limits=limits, clock=SystemClock())
     await engine.open()
     return engine
+
+
+@asynccontextmanager
+async def opened(url: str, **settings: Any) -> AsyncIterator[PostgresEngine]:
+    limits = replace(Limits(), **settings)
+    engine = await open_postgres(dsn(url), limits=limits, clock=SystemClock())
+    try:
+        yield engine
+    finally:
+        await engine.close()

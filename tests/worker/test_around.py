@@ -19,7 +19,7 @@ from landed import Attempt, ConfigurationError, Result
 from tests.support.async_drivers import EACH_WAY
 from tests.support.databases import on_sqlite
 from tests.support.sample_app import note
-from tests.worker.test_non_atomic import Shop
+from tests.worker.non_atomic_shop import Shop
 
 SCOPE: ContextVar[Any] = ContextVar("scope", default=None)
 ATTEMPTS = [

@@ -21,11 +21,11 @@ from landed import Batch, ConfigurationError, ReceivedEvent, Result
 from tests.support import work_records
 from tests.support.async_drivers import EACH_WAY, ON_POSTGRES
 from tests.support.databases import AppDb, on_postgres, on_sqlite
+from tests.support.recording_app import App
 from tests.support.sample_app import SampleApp, note, until
-from tests.worker.test_dispatcher import App
-from tests.worker.test_tenant_turns import Shop as TenantShop
-from tests.worker.test_tenant_turns import tenant
-from tests.worker.test_transactions import failures
+from tests.support.task_failures import failures
+from tests.worker.tenant_shop import Shop as TenantShop
+from tests.worker.tenant_shop import tenant
 
 
 @dataclass

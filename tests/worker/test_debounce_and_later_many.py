@@ -16,8 +16,8 @@ from sqlalchemy.orm import Session
 
 from landed import ConfigurationError, PayloadMismatchError
 from tests.support.databases import AppDb, on_postgres
+from tests.support.recording_app import App
 from tests.support.sample_app import until
-from tests.worker.test_dispatcher import App
 
 HOUR = timedelta(hours=1)
 

@@ -4,16 +4,12 @@ from __future__ import annotations
 
 import asyncio
 import random
-import re
-from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
-from pathlib import Path
 from typing import Any
 
 import httpx
 import pytest
 from sqlalchemy import create_engine, text
-from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker, create_async_engine
+from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session, sessionmaker
 
 from landed import Api, Landed, ReceivedEvent
@@ -21,74 +17,11 @@ from landed.db import notifications
 from landed.providers import Stripe
 from landed.worker.store import claims as queue
 from landed.worker.store.claims import ClaimRequest, QueueEntry
-from tests.support.async_drivers import async_url
 from tests.support.counting_proxy import CountingProxy
 from tests.support.databases import AppDb, on_postgres
+from tests.support.recording_app import NEVER_S, App, drained, scalar
 from tests.support.sample_app import until
-
-NEVER_S = 3600.0
-"""A poll interval with which only a wake-up can start a task."""
-DOCUMENTED = (Path(__file__).parents[2] / "docs/development/statements.md").read_text()
-
-
-def documented(path: str) -> int:
-    return int(re.search(rf"^\| {path} \| (\d+) \|", DOCUMENTED, re.MULTILINE)[1])
-
-
-class App:
-    """One process of an application with a job ``record``."""
-
-    def __init__(self, url: str, driver: str = "asyncpg", **options: Any) -> None:
-        self.is_async = driver in ("asyncpg", "psycopg_async")
-        if url.startswith("sqlite"):
-            url = async_url(url, "sqlite+aiosqlite") if self.is_async else url
-        else:
-            url = async_url(url, f"postgresql+{driver}")
-        self.engine: Any = (create_async_engine if self.is_async else create_engine)(url, **options)
-        self.sessions: Any = (async_sessionmaker if self.is_async else sessionmaker)(self.engine)
-        self.landed = Landed("tests", self.sessions, caller="anonymous")
-        self.recorded: list[int] = []
-
-        async def record_async(db: AsyncSession, n: int) -> None:
-            await db.execute(text("SELECT 1"))
-            self.recorded.append(n)
-
-        def record_sync(db: Session, n: int) -> None:
-            self.recorded.append(n)
-
-        register = self.landed.job(name="record", backoff=0)
-        self.record = register(record_async if self.is_async else record_sync)
-
-    async def enqueue(self, task: Any, *numbers: int) -> None:
-        if self.is_async:
-            async with self.sessions.begin() as db:
-                for n in numbers:
-                    await task.later(db, n)
-        else:
-            with self.sessions.begin() as db:
-                for n in numbers:
-                    task.later(db, n)
-
-    @asynccontextmanager
-    async def started(self) -> AsyncIterator[App]:
-        await self.landed.start()
-        try:
-            yield self
-        finally:
-            await self.landed.close()
-            if (disposed := self.engine.dispose()) is not None:
-                await disposed
-
-    @asynccontextmanager
-    async def working(self, poll_s: float = NEVER_S, **options: Any) -> AsyncIterator[Any]:
-        worker = self.landed.worker(**options)
-        worker.poll_s = poll_s
-        running = asyncio.create_task(worker.run())
-        try:
-            yield worker
-        finally:
-            worker.stop()
-            await running
+from tests.worker.statement_counts import documented
 
 
 class Shop(App):
@@ -133,19 +66,6 @@ async def read_and_update_order(db: AsyncSession) -> None:
     await db.execute(text("SELECT 2"))
 
 
-def scalar(db: AppDb, query: str) -> Any:
-    return db.transact(lambda conn: conn.exec_driver_sql(query).scalar())
-
-
-async def drained(db: AppDb, worker: Any) -> None:
-    """Wait until the queue is empty and the dispatcher has found that out."""
-    signal = worker._worker_run.dispatcher
-    await until(lambda: scalar(db, "SELECT count(*) FROM landed.landed_tasks") == 0)
-    await until(lambda: not any(getattr(loop, "held", None) for loop in worker.loops))
-    await asyncio.sleep(0)  # a runner wakes the dispatcher one loop iteration after its last task
-    await until(lambda: signal._timer is None and signal.next._waiters)
-
-
 def listeners(db: AppDb) -> int:
     return scalar(db, f"SELECT count(*) {_LISTENERS}")
 
@@ -186,16 +106,6 @@ async def test_the_checkout_scenario_a_job_and_an_enqueue_run_the_documented_num
     checkout = documented("One checkout")
     assert checkout - 1 <= min(counts["checkout"]) <= checkout <= 60  # timing can save one
     assert min(counts["job"]) == documented("One job")
-
-
-# --- Query plans
-
-
-_ROWS_READ = """
-    SELECT json_object_agg(name, count) FROM (
-      SELECT relname, seq_tup_read FROM pg_stat_user_tables
-      UNION ALL SELECT indexrelname, idx_tup_read FROM pg_stat_user_indexes
-    ) AS reads (name, count)"""
 
 
 # --- Claims and fair shares

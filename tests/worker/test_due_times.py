@@ -13,9 +13,9 @@ from landed import ConfigurationError, PayloadMismatchError
 from landed.db.tables import tasks
 from landed.outbox import NotDelivered
 from landed.testing import harness
-from tests.effects.test_next_step import Shop
 from tests.support.async_drivers import ASYNC_DRIVERS
 from tests.support.databases import on_sqlite
+from tests.support.effect_shop import Shop
 from tests.support.sample_app import SampleApp
 
 BERLIN = ZoneInfo("Europe/Berlin")

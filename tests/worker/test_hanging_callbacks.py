@@ -13,8 +13,8 @@ from landed import Found
 from landed.aggregates import projector
 from landed.inbox import Message, reader
 from landed.outbox import publisher
-from tests.aggregates.test_projections import Release, move
-from tests.inbox.test_broker import Memory, Warehouse, own_id
+from tests.support.memory_broker import Memory, Warehouse, own_id
+from tests.support.purses import Release, move
 from tests.support.sample_app import SampleApp, until
 
 DATABASES = ["sqlite"]

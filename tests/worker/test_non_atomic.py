@@ -9,39 +9,16 @@ from datetime import timedelta
 from typing import Any
 
 import pytest
-from sqlalchemy.orm import Session, sessionmaker
+from sqlalchemy.orm import Session
 
 from landed import ConfigurationError, Result
 from tests.support.async_drivers import EACH_WAY
-from tests.support.databases import AppDb, on_sqlite
-from tests.support.sample_app import SampleApp, note, until
-from tests.worker.test_transactions import failures
+from tests.support.databases import on_sqlite
+from tests.support.sample_app import SampleApp, until
+from tests.support.task_failures import failures
+from tests.worker.non_atomic_shop import Shop
 
 HOUR = timedelta(hours=1)
-
-
-class Shop(SampleApp):
-    """An application whose functions open synchronous sessions of their own."""
-
-    def __init__(self, db: AppDb, way: str = "sync") -> None:
-        super().__init__(db, None if way == "sync" else way)
-        self.is_async = way != "sync"
-        self.own = sessionmaker(db.engine)
-
-    def flavored(self, function: Callable[..., Any]) -> Any:
-        """Return a function of one argument, as an ``async def`` if the application is async."""
-
-        async def run(argument: Any) -> Any:
-            return await asyncio.to_thread(function, argument)
-
-        run.__name__ = function.__name__
-        return run if self.is_async else function
-
-    def commit(self, words: str, *then: Callable[[Session], object]) -> None:
-        with self.own.begin() as db:
-            db.execute(note(words))
-            for step in then:
-                step(db)
 
 
 @pytest.fixture

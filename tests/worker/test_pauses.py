@@ -6,29 +6,19 @@ import asyncio
 from datetime import UTC, datetime
 from typing import Any
 
-import httpx
 import pytest
 from sqlalchemy import select
 from sqlalchemy.ext.asyncio import AsyncSession
 
-from landed import Api, Operator, Result
+from landed import Api, Result
 from landed.outbox import Delivered
 from tests.support.databases import AppDb, on_postgres
 from tests.support.internals import audit_log
-from tests.support.sample_app import SampleApp, until
-from tests.worker.test_dispatcher import App
+from tests.support.pauses import change, request
+from tests.support.recording_app import App
+from tests.support.sample_app import until
 
 pytestmark = pytest.mark.slow
-
-
-async def request(app: App | SampleApp, path: str, **body: str) -> httpx.Response:
-    transport = httpx.ASGITransport(app.landed.asgi(auth=lambda _: Operator("ann")))
-    async with httpx.AsyncClient(transport=transport, base_url="http://shop") as client:
-        return await client.request("POST" if body else "GET", f"/api/{path}", json=body or None)
-
-
-async def change(app: App | SampleApp, action: str, kind: str, name: str) -> httpx.Response:
-    return await request(app, "pauses", action=action, kind=kind, name=name, reason="an incident")
 
 
 @on_postgres

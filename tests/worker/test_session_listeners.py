@@ -7,7 +7,7 @@ from sqlalchemy import event, text
 from sqlalchemy.ext.asyncio import AsyncSession, async_session
 from sqlalchemy.orm import Session
 
-from tests.worker.test_dispatcher import App
+from tests.support.recording_app import App
 
 DATABASES = ["postgres"]
 

@@ -26,8 +26,8 @@ from tests.simulation.shop.invariants import most_within
 from tests.simulation.shop.machine import Machine
 from tests.simulation.shop.world import World
 from tests.support.databases import AppDb, on_postgres
+from tests.support.recording_app import App
 from tests.support.sample_app import until
-from tests.worker.test_dispatcher import App
 
 pytestmark = pytest.mark.slow
 

@@ -17,7 +17,7 @@ from landed import ConfigurationError, Landed
 from landed.fastapi import install
 from tests.support.async_drivers import EACH_WAY
 from tests.support.sample_app import note, notes, until
-from tests.worker.test_non_atomic import Shop
+from tests.worker.non_atomic_shop import Shop
 from tests.worker.virtual_time import Fleet
 
 pytestmark = pytest.mark.slow

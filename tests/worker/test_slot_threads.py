@@ -21,9 +21,9 @@ from sqlalchemy.orm import Session
 from landed import Landed, Tenants
 from landed.worker.execution import atomic_caller, slot_threads, slots
 from tests.support.databases import AppDb
+from tests.support.pauses import change
+from tests.support.recording_app import NEVER_S, App, scalar
 from tests.support.sample_app import until
-from tests.worker.test_dispatcher import NEVER_S, App, scalar
-from tests.worker.test_pauses import change
 
 DATABASES = ["postgres"]
 SLOTS = 4

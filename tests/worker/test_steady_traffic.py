@@ -17,9 +17,10 @@ from landed.providers import Stripe
 from landed.worker.dispatch import dispatcher, loops
 from tests.support.counting_proxy import CountingProxy
 from tests.support.databases import on_postgres
+from tests.support.recording_app import NEVER_S, App
 from tests.support.sample_app import until
 from tests.support.simulated import this_host
-from tests.worker.test_dispatcher import NEVER_S, App, documented
+from tests.worker.statement_counts import documented
 from tests.worker.virtual_time import Fleet
 
 SECRET = "whsec_of_the_tests_0123456789"

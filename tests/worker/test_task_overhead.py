@@ -14,8 +14,8 @@ from sqlalchemy.orm import Session
 
 from landed.worker.execution import slots, spare_connections
 from tests.support.databases import AppDb
+from tests.support.recording_app import NEVER_S, App, drained
 from tests.support.sample_app import until
-from tests.worker.test_dispatcher import NEVER_S, App, drained
 
 DATABASES = ["postgres"]
 BURST = 6

@@ -19,8 +19,8 @@ from landed.worker.store import claims
 from tests.support import work_records
 from tests.support.databases import AppDb, on_postgres
 from tests.support.internals import RetryTransactionError
+from tests.support.recording_app import scalar
 from tests.support.sample_app import SampleApp, until
-from tests.worker.test_dispatcher import scalar
 
 pytestmark = on_postgres
 _LEASE_END = "SELECT lease_until FROM landed.landed_tasks WHERE kind = 'job'"

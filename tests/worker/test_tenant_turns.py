@@ -2,67 +2,21 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections import Counter
-from contextvars import ContextVar
 from datetime import timedelta
-from typing import Any
 
 import pytest
-from sqlalchemy import create_engine, update
-from sqlalchemy.orm import Session, sessionmaker
+from sqlalchemy import update
 
-from landed import Api, Landed, Tenants
 from landed.worker.dispatch import tenant_turns
 from tests.support.databases import AppDb, on_postgres
 from tests.support.internals import tasks
+from tests.support.recording_app import scalar
 from tests.support.sample_app import until
-from tests.worker.test_dispatcher import _ROWS_READ, scalar
+from tests.worker.statement_counts import ROWS_READ
+from tests.worker.tenant_shop import Shop
 
 pytestmark = pytest.mark.slow
-
-tenant: ContextVar[str] = ContextVar("tenant")
-
-
-def activate(name: str) -> Any:
-    token = tenant.set(name)
-    yield
-    tenant.reset(token)
-
-
-class Shop:
-    def __init__(self, url: str) -> None:
-        self.engine = create_engine(url)
-        self.sessions = sessionmaker(self.engine)
-        tenants = Tenants(current=tenant.get, activate=activate)
-        self.landed = Landed("tests", self.sessions, tenants=tenants)
-        self.ran: list[str | None] = []
-
-        @self.landed.job
-        def job(db: Session, n: int) -> None:
-            self.ran.append(tenant.get(None))
-
-        @self.landed.effect(Api("mail", concurrency=1), key="{n}", on_unknown="retry")
-        async def effect(api: Any, n: int) -> None:
-            self.ran.append(tenant.get())
-
-        self.tasks = {"job": job, "effect": effect}
-
-    def enqueue(self, kind: str, counts: dict[str, int], **options: Any) -> None:
-        with self.sessions.begin() as db:
-            for name, count in counts.items():
-                with self.landed.for_tenant(name):
-                    for n in range(count):
-                        self.tasks[kind].options(**options).later(db, n)
-
-    async def work_until(self, count: int) -> None:
-        worker = self.landed.worker(concurrency=1, queues=["handle", "effect"])
-        running = asyncio.create_task(worker.run())
-        await until(lambda: len(self.ran) >= count)
-        worker.stop()
-        await running
-        await self.landed.close()
-        self.engine.dispose()
 
 
 @pytest.mark.parametrize("kind", ["job", "effect"])
@@ -108,4 +62,4 @@ async def test_round_robin_scheduling_does_not_scan_the_backlog(app_db: AppDb):
     others = "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database()"
     # PostgreSQL flushes a session's statistics when it disconnects.
     await until(lambda: scalar(app_db, others) == 1)
-    assert {name: n for name, n in scalar(app_db, _ROWS_READ).items() if n > 2000} == {}
+    assert {name: n for name, n in scalar(app_db, ROWS_READ).items() if n > 2000} == {}

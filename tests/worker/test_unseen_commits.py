@@ -15,7 +15,7 @@ from landed import Batch
 from tests.support.async_drivers import EACH_WAY, ON_POSTGRES
 from tests.support.databases import on_postgres
 from tests.support.sample_app import note, until
-from tests.worker.test_non_atomic import Shop
+from tests.worker.non_atomic_shop import Shop
 
 pytestmark = pytest.mark.slow
 

@@ -8,8 +8,8 @@ import sys
 import pytest
 
 from landed.db import scripts
-from tests.db.releases.test_histories import by_alembic, read_rows_and_schema
-from tests.db.test_schema_sql import on_postgres
+from tests.db.migration_steps import on_postgres
+from tests.db.releases.histories import by_alembic, read_rows_and_schema
 from tests.support import forked
 from tests.support.database_tools import databases, query  # noqa: F401
 from tests.support.django_migrations import run_django

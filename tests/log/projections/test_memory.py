@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from landed.log.projections.memory import MemoryProjection
-from tests.log.projections.test_interface import FakeClock, key, load_view, step
+from tests.support.projection_steps import FakeClock, key, load_view, step
 
 
 async def test_the_memory_projection_evicts_the_least_recently_used_aggregate() -> None:

@@ -8,6 +8,7 @@ import httpx
 from flask import Flask
 from sqlalchemy import create_engine
 from sqlalchemy.orm import Session, sessionmaker
+from sqlalchemy.pool import NullPool
 
 from landed import Api, Landed, ReceivedEvent, Result
 from landed.flask import init_app
@@ -72,3 +73,7 @@ def create_app(url: str) -> Flask:
 
     init_app(shop.landed, app)
     return app
+
+
+def sessions_for(url: str) -> sessionmaker:
+    return sessionmaker(create_engine(url, poolclass=NullPool))

@@ -14,8 +14,7 @@ from sqlalchemy.orm import Session
 from landed import Batch, ReceivedEvent
 from landed.ops.monitoring import metrics
 from landed.providers import Stripe
-from tests.ops.monitoring.shop import Shop
-from tests.ops.monitoring.test_metrics import sessions_for
+from tests.ops.monitoring.shop import Shop, sessions_for
 from tests.support.databases import on_sqlite
 from tests.support.internals import run
 from tests.support.pages import ROOT

@@ -26,7 +26,7 @@ from landed.db import migrations
 from landed.fastapi import install
 from landed.ops.monitoring import health, metrics
 from landed.worker.store import broker_status, projection_cursors
-from tests.ops.monitoring.shop import Shop, create_app
+from tests.ops.monitoring.shop import Shop, create_app, sessions_for
 from tests.support.databases import on_postgres, on_sqlite
 from tests.support.internals import tables
 from tests.support.pages import ROOT, Page
@@ -54,10 +54,6 @@ def parse(scraped: str) -> dict[str, dict[str, float]]:
 
 def nonzero(samples: dict[str, float]) -> dict[str, float]:
     return {labels: value for labels, value in samples.items() if value}
-
-
-def sessions_for(url: str) -> sessionmaker:
-    return sessionmaker(create_engine(url, poolclass=NullPool))
 
 
 @asynccontextmanager

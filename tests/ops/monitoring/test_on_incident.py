@@ -4,13 +4,14 @@ import asyncio
 
 import httpx
 import pytest
-from sqlalchemy import create_engine, text
+from sqlalchemy import create_engine
 from sqlalchemy.orm import Session, sessionmaker
 from sqlalchemy.pool import NullPool
 
 from landed import Landed, ReceivedEvent
-from tests.ops.test_retention import expire
 from tests.support.databases import APP_NAME
+from tests.support.expiry import expire
+from tests.support.lock_waits import HOLD_COMMITS, WAITING
 from tests.support.sample_app import SampleApp, until
 
 
@@ -127,18 +128,6 @@ async def test_an_incident_that_opens_during_the_hooks_call_gets_the_next_page(s
     assert await delivery == [1]
     assert await shop.deliver_pages(after=3600) == [1, 2]
     await shop.landed.close()
-
-
-HOLD_COMMITS = """
-CREATE FUNCTION hold() RETURNS trigger LANGUAGE plpgsql AS
-$$ BEGIN SET LOCAL lock_timeout = 0; PERFORM pg_advisory_xact_lock(7); RETURN NULL; END $$;
-CREATE CONSTRAINT TRIGGER hold AFTER INSERT ON landed.landed_incidents INITIALLY DEFERRED
-FOR EACH ROW EXECUTE FUNCTION hold();
-SELECT pg_advisory_lock(7)
-"""
-WAITING = text(
-    "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'"
-)
 
 
 @pytest.mark.parametrize("app_db", ["postgres"], indirect=True)

@@ -8,29 +8,22 @@ import sys
 
 import pytest
 from opentelemetry import trace
-from opentelemetry.sdk.trace import ReadableSpan, TracerProvider
-from opentelemetry.sdk.trace.export import SimpleSpanProcessor
+from opentelemetry.sdk.trace import ReadableSpan
 from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanExporter
 from sqlalchemy.orm import Session
 
 from landed import Batch
-from tests.ops.monitoring.shop import Shop
-from tests.ops.monitoring.test_metrics import sessions_for
-from tests.outbox.test_publisher import Bus
+from tests.ops.monitoring.shop import Shop, sessions_for
+from tests.ops.recorded_spans import spans
+from tests.support.bus import Bus
 from tests.support.databases import AppDb, on_postgres
 from tests.support.sample_app import SampleApp
+
+__all__ = ["spans"]  # a fixture
 
 pytestmark = pytest.mark.slow
 
 DATABASES = ["postgres"]
-
-
-@pytest.fixture
-def spans(monkeypatch: pytest.MonkeyPatch) -> InMemorySpanExporter:
-    exporter, provider = InMemorySpanExporter(), TracerProvider()
-    provider.add_span_processor(SimpleSpanProcessor(exporter))
-    monkeypatch.setattr(trace, "_TRACER_PROVIDER", provider)
-    return exporter
 
 
 def ancestries(spans: InMemorySpanExporter) -> list[str]:

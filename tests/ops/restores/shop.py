@@ -13,6 +13,7 @@ from datetime import timedelta
 from itertools import count
 
 import httpx
+import pytest
 from sqlalchemy import Column, Integer, MetaData, Table, Text, create_engine, func, make_url, select
 from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker, create_async_engine
 from sqlalchemy.orm import Session, sessionmaker
@@ -236,3 +237,6 @@ def listed_incidents(url):
     with redirect_stdout(io.StringIO()) as out:
         run(["incidents", "list", "--database", url, "--json"])
     return json.loads(out.getvalue())["incidents"]
+
+
+ON_SQLITE = pytest.mark.parametrize("database", ["sqlite"], indirect=True)

@@ -8,8 +8,7 @@ import pytest
 from sqlalchemy.orm import Session
 
 from landed.effects import Contract, Fence
-from tests.ops.restores.shop import Shop, command
-from tests.ops.restores.test_restore import ON_SQLITE
+from tests.ops.restores.shop import ON_SQLITE, Shop, command
 
 pytestmark = pytest.mark.slow
 

@@ -20,12 +20,11 @@ from landed.ops import restores
 from landed.outbox import Delivered
 from landed.providers import GitHub, StandardWebhooks
 from landed.testing import invariants
-from tests.ops.restores.shop import SECRET, Shop, command, listed_incidents, now
+from tests.ops.restores.shop import ON_SQLITE, SECRET, Shop, command, listed_incidents, now
 from tests.support.databases import LONG_BACKOFF_S
 from tests.support.internals import RetryTransactionError, run, tables
 from tests.support.pages import Page
 
-ON_SQLITE = pytest.mark.parametrize("database", ["sqlite"], indirect=True)
 WEBHOOK_SECRET = "whsec_MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY="
 ON_POSTGRES = pytest.mark.parametrize("database", ["postgres"], indirect=True)
 

@@ -13,8 +13,8 @@ import pytest
 from sqlalchemy import Engine, event
 
 from landed.cli.app import run
+from tests.ops.restores.servers import DENIED, Servers
 from tests.ops.restores.shop import Database, Shop, command, listed_incidents
-from tests.ops.restores.test_physical_copies import DENIED, Servers
 from tests.system.deployment.servers import wait_for
 
 pytestmark = pytest.mark.slow

@@ -11,7 +11,7 @@ from urllib.parse import unquote, urlsplit
 import pytest
 from playwright.sync_api import expect, sync_playwright
 
-from tests.project.test_reference import snapshot
+from tests.project.public_surface import snapshot
 from tests.system.browser.conftest import BROWSER, FLAGS, PATIENCE_MS
 
 SITE = Path(__file__).parents[3] / "build/docs"

@@ -8,7 +8,7 @@ from sqlalchemy import create_engine
 
 from landed import Landed
 from landed.cli.app import run
-from tests.system.log.test_postgres_pooler import pooler
+from tests.support.pgbouncer import pooler
 
 pytestmark = pytest.mark.slow
 

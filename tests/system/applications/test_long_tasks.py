@@ -20,8 +20,8 @@ from sqlalchemy.orm import Session, sessionmaker
 from landed import Landed
 from tests.support import forked
 from tests.support.async_drivers import async_url
+from tests.support.pgbouncer import PGBOUNCER, pooler
 from tests.support.sample_app import until
-from tests.system.log.test_postgres_pooler import PGBOUNCER, pooler
 
 pytestmark = pytest.mark.slow
 

@@ -2,79 +2,15 @@
 
 from __future__ import annotations
 
-import os
-import re
 import shutil
-import socket
-import subprocess
 import sys
-import time
-from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
 
-from tests.support.pages import shows
+from tests.support.tutorial import follow_tutorial
 
 pytestmark = pytest.mark.slow
-
-ROOT = Path(__file__).parents[3]
-
-
-def start(
-    stack: ExitStack, command: str, folder: Path, env: dict[str, str]
-) -> subprocess.Popen[str]:
-    process = stack.enter_context(
-        subprocess.Popen(command.split(), cwd=folder, env=env, stdout=subprocess.PIPE, text=True)
-    )
-    stack.callback(process.terminate)
-    return process
-
-
-def follow_tutorial(tmp_path: Path, binaries: Path) -> None:
-    """Use only the page and the installation whose executables are in ``binaries``."""
-    page = (ROOT / "docs/tutorial.md").read_text("utf-8")
-    for name, code in re.findall(r"### (\w+\.py)\n\n```python\n(.*?)```", page, re.DOTALL):
-        assert code == (ROOT / "examples/tutorial" / name).read_text("utf-8")
-        (tmp_path / name).write_text(code, "utf-8")
-    steps = "".join(re.findall(r"```console\n(.*?)```", page, re.DOTALL)).split("$ ")[1:]
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        port = free.getsockname()[1]
-    path = f"{binaries}{os.pathsep}{os.environ['PATH']}"
-    env = {**os.environ, "PATH": path, "PORT": "0", "no_proxy": "localhost,127.0.0.1"}
-    with ExitStack() as stack:
-        warehouse = start(stack, "python warehouse.py", tmp_path, env)
-        assert warehouse.stdout is not None
-        env["WAREHOUSE_URL"] = f"http://127.0.0.1:{warehouse.stdout.readline().split()[-1]}"
-        start(stack, f"landed dev shop:app --no-reload --port {port}", tmp_path, env)
-
-        def run(command: str) -> str:
-            command = command.replace(":8000", f":{port}").replace(
-                "--send", f"--port {port} --send"
-            )
-            return subprocess.run(  # the page shows shell commands
-                command,
-                shell=True,
-                cwd=tmp_path,
-                env=env,
-                stdout=subprocess.PIPE,
-                text=True,
-                check=False,
-                timeout=120,
-            ).stdout
-
-        assert run("curl -s --retry 60 --retry-delay 1 --retry-connrefused localhost:8000/orders")
-        for command, *expected in map(str.splitlines, steps):
-            # A reader takes longer than the worker, so a query is repeated until it has caught up.
-            is_query = not re.search("POST|--send|resolve", command)
-            deadline = time.monotonic() + 30 * is_query
-            while not shows(output := run(command), expected):
-                assert time.monotonic() < deadline, f"$ {command}\n{output}"
-                time.sleep(0.1)
-        assert run("landed explain ship/1 --app shop:app").count("enqueued: ship") == 2
-        warehouse.terminate()
-        requests = sorted(" ".join(line.split()[:2]) for line in warehouse.stdout)
-    assert requests == ["EXECUTED /labels", "EXECUTED /shipments", "duplicate /shipments"]
 
 
 @pytest.mark.skipif(shutil.which("curl") is None, reason="curl is not installed")

@@ -15,22 +15,15 @@ from cloudevents.core.bindings import (
 from cloudevents.core.bindings import kafka as kafka_binding
 from cloudevents.core.bindings import rabbitmq as rabbitmq_binding
 from cloudevents.core.v1.event import CloudEvent
-from sqlalchemy import create_engine, text
-from sqlalchemy.orm import Session, sessionmaker
 
-from landed import Landed, ReceivedEvent
 from landed._internal.clock import SystemClock
 from landed.outbox import Delivered, OutgoingMessage
-from landed.providers.brokers import BATCH_SIZE, create_reader, create_sink
+from landed.providers.brokers import BATCH_SIZE, create_sink
 from landed.testing import check_broker
 from tests.support.broker_peers import QUEUE_ARGUMENTS, Raw, cloudevent, peer_of
 from tests.support.brokers import free_ports
 from tests.support.pages import Page
-from tests.support.sqlite import wal_url
-
-
-def reader(url, **options):
-    return create_reader("Inbox test", options, url)
+from tests.system.brokers.recording_service import Service, reader, until
 
 
 def sink(url, **options):
@@ -58,39 +51,6 @@ async def aclosing_sink(opened):
         yield opened
     finally:
         await opened.close()
-
-
-async def until(condition) -> None:
-    while not condition():
-        await asyncio.sleep(0.05)
-
-
-class Service:
-    """Records each event of the inbox, and publishes its data to the outbox."""
-
-    def __init__(self, folder, source: str, target: str | None = None, **options) -> None:
-        self.engine = create_engine(wal_url(f"{folder}/app.sqlite"))
-        self.landed = Landed("shop", sessionmaker(self.engine))
-        self.events: list[ReceivedEvent] = []
-        outbox = target and self.landed.outbox("out", target)
-
-        @self.landed.inbox("in", source, **options).on("placed")
-        def handle(event: ReceivedEvent, db: Session) -> None:
-            if outbox:
-                outbox.publish(db, "seen", event.data, key="ü")
-            self.events.append(event)
-
-    @asynccontextmanager
-    async def running(self):
-        try:
-            async with self.landed.lifespan():
-                yield self
-        finally:
-            self.engine.dispose()
-
-    def scalar(self, statement: str):
-        with self.engine.connect() as conn:
-            return conn.scalar(text(statement))
 
 
 async def test_the_broker_adapter_passes_the_conformance_tests(broker, name):

@@ -7,7 +7,7 @@ from contextlib import aclosing
 import pytest
 
 from tests.support.broker_peers import Raw, peer_of
-from tests.system.brokers.test_adapters import Service, reader, until
+from tests.system.brokers.recording_service import Service, reader, until
 
 OPTIONS = {"id": "{n}", "type": "placed", "key": "{sku}"}
 STUCK = 1

@@ -10,6 +10,7 @@ import pytest
 from playwright.sync_api import Locator, Page, Route, expect
 
 from tests.system.browser.bookshop import HOUR, Bookshop, served
+from tests.system.browser.buttons import press
 from tests.system.browser.conftest import Visit, check_accessibility
 
 HOSTILE = (
@@ -27,10 +28,6 @@ def shop(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Bookshop]:
 
 def rows(page: Page, text: str = "") -> Locator:
     return page.locator("#items tr").filter(has_text=text)
-
-
-def press(page: Page, name: str) -> None:
-    page.get_by_role("button", name=name, exact=True).click()
 
 
 @pytest.mark.slow

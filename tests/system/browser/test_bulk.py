@@ -10,8 +10,8 @@ from playwright.sync_api import Page, expect
 from landed.dashboard import activity
 from landed.ops.triage import bulk
 from tests.system.browser.bookshop import served
+from tests.system.browser.buttons import press
 from tests.system.browser.conftest import Visit, check_accessibility
-from tests.system.browser.test_activity import press
 
 pytestmark = pytest.mark.slow
 ORDERS = "1234567"

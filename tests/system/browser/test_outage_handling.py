@@ -14,9 +14,9 @@ from sqlalchemy import update
 from landed import Api
 from landed.db.tables import effects, tasks
 from tests.support.transactions import transact
+from tests.system.browser.buttons import press
 from tests.system.browser.conftest import PATIENCE_MS, Visit, check_accessibility
 from tests.system.browser.shop import Shop, served
-from tests.system.browser.test_dashboard import press
 
 
 def card(place: Page | Locator, title: str) -> Locator:

@@ -17,8 +17,8 @@ from landed.db.tables import effects, tasks
 from tests.support import forked
 from tests.support.serving import served
 from tests.system.browser import payouts
+from tests.system.browser.buttons import press
 from tests.system.browser.conftest import check_accessibility
-from tests.system.browser.test_dashboard import press
 
 ORDERS = list(range(71, 83))
 

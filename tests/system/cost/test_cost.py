@@ -1,15 +1,13 @@
 """An operation costs what its own work costs, whatever else is stored. See docs/development/cost.md."""
 
-import ast
-import inspect
 import re
 from fnmatch import fnmatch
 
 import pytest
 
 from landed.cli.app import app
-from landed.dashboard import Dashboard
 from tests.cli.commands import commands
+from tests.support.dashboard_routes import list_routes
 from tests.system.cost.exceptions import EXCEPTIONS, find_exception
 from tests.system.cost.loads import LOADS
 from tests.system.cost.measurement import compare, measure
@@ -76,18 +74,6 @@ def test_every_command_is_measured():
     names = [" ".join(["landed", *path]) for path, _ in commands(app)]
     missing = {name for name in names if not any(line.startswith(f"{name} ") for line in lines)}
     assert missing == {name for name in NOT_MEASURED if name.startswith("landed ")}
-
-
-def list_routes():
-    """Yield each route in the dashboard's ``match`` statements, with ``{*}`` for a parameter."""
-    for method in ast.parse(inspect.getsource(Dashboard)).body[0].body:
-        for node in ast.walk(method):
-            if isinstance(node, ast.MatchSequence):
-                parts = (
-                    part.value.value if isinstance(part, ast.MatchValue) else "{*}"
-                    for part in node.patterns
-                )
-                yield f"{method.name.strip('_').upper()} {'/'.join(parts)}"
 
 
 def test_every_dashboard_route_is_measured():

@@ -11,13 +11,13 @@ import pytest
 from sqlalchemy import create_engine, event, select, update
 
 from landed.testing import FaultyApi
+from tests.support.billing_fixtures import SQLITE_FIRST, bank, bus
 from tests.support.databases import AppDb, on_postgres, on_sqlite
 from tests.support.internals import attempts, effects
 from tests.support.pooler import pooled
-from tests.system.end_to_end import test_webhook_to_charge as essential
 from tests.system.end_to_end.billing import billing
+from tests.system.end_to_end.billing_checks import is_done_once, resolve_by_lookup
 from tests.system.end_to_end.billing_process import asleep, killed
-from tests.system.end_to_end.test_webhook_to_charge import SQLITE_FIRST, bank, bus, is_done_once
 
 pytestmark = pytest.mark.slow
 
@@ -207,6 +207,4 @@ def behind(app_db: AppDb) -> Iterator[AppDb]:
 async def test_a_charge_whose_response_was_lost_is_resolved_by_a_lookup_behind_a_connection_pooler(
     behind, bank: FaultyApi, bus: Path
 ):
-    await essential.test_a_charge_with_an_unknown_outcome_is_resolved_by_a_lookup_and_not_resent(
-        behind, bank, bus, "lose"
-    )
+    await resolve_by_lookup(behind, bank, bus, "lose")

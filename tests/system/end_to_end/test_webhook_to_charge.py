@@ -6,7 +6,6 @@ Nothing is replaced but the bank, which counts what it did in a database of its 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterator
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
@@ -16,40 +15,17 @@ from sqlalchemy import create_engine, select
 from sqlalchemy.orm import sessionmaker
 
 from landed import ConfigurationError, Landed
-from landed.effects.rules.states import Certainty
 from landed.providers import GitHub, Stripe
 from landed.testing import FaultyApi
-from tests.ops.test_retention import aged
+from tests.support.billing_fixtures import SQLITE_FIRST, bank, bus
 from tests.support.databases import AppDb
+from tests.support.expiry import aged
 from tests.support.internals import SystemClock, receipts
-from tests.system.end_to_end.billing import MAX_EVENT_AGE, Billing, billing, bills
+from tests.system.end_to_end.billing import MAX_EVENT_AGE, billing, bills
+from tests.system.end_to_end.billing_checks import is_done_once, resolve_by_lookup
 from tests.system.end_to_end.billing_process import killed
 
-SQLITE_FIRST = pytest.mark.parametrize(
-    "app_db", ["sqlite", pytest.param("postgres", marks=pytest.mark.long)], indirect=True
-)
-"""Each of these tests starts a process, so only `make long` runs them on PostgreSQL."""
-
-
-@pytest.fixture
-def bank() -> Iterator[FaultyApi]:
-    with FaultyApi() as running:
-        yield running
-
-
-@pytest.fixture
-def bus(tmp_path: Path) -> Path:
-    return tmp_path / "bus"
-
-
-async def is_done_once(service: Billing) -> None:
-    """Assert one receipt, row, charge and message id, and that no invariant is violated."""
-    effect = await service.charge()
-    assert effect.state == "confirmed"
-    assert service.bank.executions == {str(service.stored().idempotency_key): 1}
-    assert (service.receipts(), service.count(bills)) == (1, 1)
-    assert len(set(service.published())) == 1
-    service.check()
+__all__ = ["bank", "bus"]  # fixtures
 
 
 async def test_concurrent_and_later_duplicates_of_a_webhook_cause_one_receipt_and_one_charge(
@@ -165,13 +141,7 @@ async def test_enqueuing_an_effect_key_with_a_changed_payload_rolls_back_and_ope
 async def test_a_charge_with_an_unknown_outcome_is_resolved_by_a_lookup_and_not_resent(
     app_db: AppDb, bank: FaultyApi, bus: Path, fault: str
 ):
-    bank.next(fault, n=500 if fault == "execute-and-status" else 12)
-    async with billing(app_db, bank, bus) as service:
-        await service.invoice()
-        await service.work()
-        await is_done_once(service)
-        assert service.stored().certainty == Certainty.PROVEN
-        assert len(bank.requests) == 1, "it was looked up, and not sent again"
+    await resolve_by_lookup(app_db, bank, bus, fault)
 
 
 async def test_a_charge_whose_request_was_dropped_is_resent_with_the_same_idempotency_key(

@@ -29,7 +29,7 @@ from landed.log import (
 from landed.log.model import Part
 from tests.log.client.node import until
 from tests.support.log_server import READY_S, ServerProcess
-from tests.system.interop.test_celeriant import BINARY, ME, Counter, event, new_key
+from tests.system.interop.counters import BINARY, ME, Counter, event, new_key
 
 pytestmark = [pytest.mark.real_loop, pytest.mark.slow]
 

@@ -11,7 +11,7 @@ import pytest
 from landed.log.protocol.codec import decode_events
 from tests.support.logs_on_postgres import LogDatabase, connect_directly
 from tests.system.log import engine_child as child
-from tests.system.log.test_engine_kill import Progress, load_and_kill
+from tests.system.log.killed_writer import Progress, load_and_kill
 
 pytestmark = pytest.mark.slow
 

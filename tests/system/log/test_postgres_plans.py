@@ -12,8 +12,8 @@ import pytest
 from landed.log.model import FeedPage, FeedRead, GetDetails, Read, ReadFilters, Trim, Unknown
 from landed.log.storage.interface import submit_request
 from tests.log.conformance.suite.harness import A, expect, key, submit_all, write
-from tests.support.logs_on_postgres import LogDatabase
-from tests.system.log.test_postgres_faults import opened, query_server
+from tests.support.logs_on_postgres import LogDatabase, opened
+from tests.support.postgres_admin import query_server
 
 pytestmark = pytest.mark.slow
 

@@ -11,9 +11,9 @@ import pytest
 
 from landed._internal.errors import ConfigurationError
 from landed.log import PostgresProjection
-from tests.log.projections.test_interface import CLIENT, bind, load_view, step
 from tests.support.logs_on_postgres import LogDatabase
-from tests.system.log.test_postgres_pooler import PGBOUNCER, pooler
+from tests.support.pgbouncer import PGBOUNCER, pooler
+from tests.support.projection_steps import CLIENT, bind, load_view, step
 
 pytestmark = pytest.mark.slow
 

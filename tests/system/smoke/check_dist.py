@@ -23,7 +23,7 @@ from sqlalchemy import make_url
 from landed import __version__
 from tests.support import brokers
 from tests.support.broker_peers import cloudevent, peer_of
-from tests.system.applications.test_tutorial import follow_tutorial
+from tests.support.tutorial import follow_tutorial
 
 HERE = Path(__file__).parent
 ROOT = HERE.parents[2]

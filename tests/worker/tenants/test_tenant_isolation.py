@@ -14,7 +14,7 @@ from sqlalchemy import make_url
 
 from landed import KeyEndedError
 from landed.testing import deliver, settle
-from tests.system.log.test_postgres_pooler import PGBOUNCER, pooler
+from tests.support.pgbouncer import PGBOUNCER, pooler
 from tests.worker.tenants.shop import CLEAN, TENANTS, Shop, create_tables, stored_notes
 
 pytestmark = pytest.mark.slow

@@ -23,8 +23,8 @@ from landed.effects import Contract, Fence
 from landed.flask import init_app
 from landed.providers import Stripe
 from landed.testing import harness, settle
-from tests.ops.test_retention import expire
 from tests.support.databases import on_sqlite
+from tests.support.expiry import expire
 from tests.support.internals import TenantError, all_tasks, run, tables
 from tests.support.keyed import request_key
 from tests.support.pages import Page

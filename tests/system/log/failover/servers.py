@@ -262,3 +262,13 @@ def server_directory(folder: Path | None = None) -> Iterator[ServerDirectory]:
         yield ServerDirectory(home)
     finally:
         shutil.rmtree(home, ignore_errors=True)
+
+
+@contextmanager
+def pair_of(*, is_strict: bool) -> Iterator[Pair]:
+    with server_directory() as home:
+        pair = Pair(home, is_strict=is_strict)
+        try:
+            yield pair
+        finally:
+            pair.stop()

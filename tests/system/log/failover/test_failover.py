@@ -10,8 +10,8 @@ from __future__ import annotations
 import asyncio
 import random
 from collections import Counter
-from collections.abc import AsyncIterator, Collection, Iterator
-from contextlib import asynccontextmanager, contextmanager
+from collections.abc import AsyncIterator, Collection
+from contextlib import asynccontextmanager
 from uuid import UUID
 
 import httpx
@@ -36,21 +36,11 @@ from tests.system.log.failover.deployment import (
     Load,
 )
 from tests.system.log.failover.recorder import Recorder, add_summary
-from tests.system.log.failover.servers import Pair, server_directory
+from tests.system.log.failover.servers import Pair, pair_of
 
 pytestmark = pytest.mark.slow
 
 SUCCESSES_PER_STEP = 12
-
-
-@contextmanager
-def pair_of(*, is_strict: bool) -> Iterator[Pair]:
-    with server_directory() as home:
-        pair = Pair(home, is_strict=is_strict)
-        try:
-            yield pair
-        finally:
-            pair.stop()
 
 
 async def audit(

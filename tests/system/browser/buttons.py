@@ -1,0 +1,9 @@
+"""The buttons of a page, found by their accessible names."""
+
+from __future__ import annotations
+
+from playwright.sync_api import Locator, Page
+
+
+def press(place: Page | Locator, name: str) -> None:
+    place.get_by_role("button", name=name, exact=True).click()
