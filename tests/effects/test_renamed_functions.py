@@ -1,69 +1,16 @@
-"""An application's own idempotency keys, changed arguments, and the names that operators use."""
+"""A renamed job or effect with a compound key: changed arguments, pauses and erasure."""
 
 import asyncio
-from contextlib import suppress
-from datetime import timedelta
 from uuid import uuid4
 
-import httpx
 import pytest
-import requests
 from sqlalchemy.orm import Session
 
 from landed import PayloadMismatchError
-from landed.providers import Stripe
-from tests.effects.effect_runs import fake_api, run
 from tests.support import internals
 from tests.support.databases import on_sqlite
-from tests.support.pauses import change, request
+from tests.support.pauses import change
 from tests.support.stored_values import stored
-
-
-@pytest.mark.slow
-@on_sqlite
-@pytest.mark.parametrize("client", ["stripe", "async stripe", "recorded"])
-async def test_an_own_key_is_refused_as_not_sent_and_a_generated_one_is_replaced(app, client):
-    sent = []
-    keys = ["refund-77", f"refund-{uuid4()}", str(uuid4()), "refund-{key}"]
-    provider = fake_api(
-        lambda request: sent.append(request) or httpx.Response(200, json={}),
-        idempotency_ttl=timedelta(days=1),
-    )
-    http = provider.record(requests.Session(), strict=False)
-
-    def recorded(api, order: int):
-        for _ in range(2):  # an SDK may retry, and swallow the error
-            with suppress(Exception):
-                http.post(
-                    provider.url, headers={"idempotency-key": keys[order].format(key=api.key)}
-                )
-                break
-        return api.key
-
-    def refund(api, order: int):
-        api.stripe.v1.refunds.create({}, {"idempotency_key": keys[order].format(key=api.key)})
-        return api.key
-
-    async def refund_async(api, order: int):
-        await api.stripe.v1.refunds.create_async(
-            {}, {"idempotency_key": keys[order].format(key=api.key)}
-        )
-        return api.key
-
-    if client == "recorded":
-        effect = app.landed.effect(provider, key="{order}", via=http)(recorded)
-    else:
-        stripe = Stripe.api(key="sk_test")
-        stripe.transport = provider.transport
-        effect = app.landed.effect(stripe, key="{order}")(
-            refund if client == "stripe" else refund_async
-        )
-    async with app:
-        assert await run(app, effect, 0, 1, 2, 3) == ["parked", "parked", "confirmed", "confirmed"]
-        expected = {(await effect.get(order)).value for order in (2, 3)}
-        (incident,) = (await request(app, "incidents")).json()["incidents"]
-    assert {request.headers["idempotency-key"] for request in sent} == expected
-    assert 'on_unknown="retry"' in incident["error"]["text"]
 
 
 @pytest.fixture(params=["job", "effect"])

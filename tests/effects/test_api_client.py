@@ -1,4 +1,4 @@
-"""Effect outcomes that the generated test does not cover: startup checks, incidents and the client."""
+"""The client that an effect gets from its ``Api``: the rules that the generated test does not cover."""
 
 import gzip
 import threading
