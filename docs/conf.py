@@ -8,28 +8,13 @@ sys.path.insert(0, str(Path(__file__).parents[1]))
 
 project = "Landed"
 release = installed_version("landed")
-extensions = [
-    "myst_parser",
-    "sphinx.ext.autodoc",
-    "sphinx.ext.napoleon",
-    "sphinx_copybutton",
-    "tools.docs.extension",
-]
+extensions = ["myst_parser", "sphinx_copybutton", "tools.docs.extension"]
 nitpicky = True
 highlight_language = "text"
 
 myst_enable_extensions = ["alert"]  # > [!WARNING], which GitHub also renders as a box
 myst_heading_anchors = 4  # the same anchors as on GitHub
 myst_url_schemes = ["http", "https", "mailto", "repo"]
-
-default_role = "code"
-add_module_names = False
-autodoc_member_order = "groupwise"
-autodoc_preserve_defaults = True
-maximum_signature_line_length = 80
-napoleon_numpy_docstring = False
-python_use_unqualified_type_names = True
-toc_object_entries_show_parents = "hide"
 
 html_theme = "furo"
 html_title = "Landed"

@@ -10,6 +10,7 @@ from functools import cache
 from pathlib import Path
 
 import pytest
+from tools.docs import reference
 
 from tests.support.pages import find_block, python_blocks
 
@@ -65,10 +66,25 @@ def test_there_are_few_enough_limits_to_read_them_all() -> None:
 
 # --- Every Python block is run by a test, or is an excerpt of a file that tests run
 
+
+def list_written_blocks(page: Path) -> dict[int, str]:
+    """Return a page's Python blocks, without the signatures that are generated from the source."""
+    text = page.read_text("utf-8")
+    generated = [
+        range(text.count("\n", 0, part.start()), text.count("\n", 0, part.end()))
+        for part in reference.PART.finditer(text)
+    ]
+    return {
+        line: block
+        for line, block in python_blocks(page).items()
+        if not any(line in lines for lines in generated)
+    }
+
+
 USER_PAGES = [
     page
     for page in PAGES
-    if not page.is_relative_to(ROOT / "docs/development") and python_blocks(page)
+    if not page.is_relative_to(ROOT / "docs/development") and list_written_blocks(page)
 ]
 Statement = tuple[str, ...]
 
@@ -188,7 +204,7 @@ def test_the_docs_excerpt_check_accepts_only_marked_omissions_from_the_source(
 @pytest.mark.parametrize("page", USER_PAGES, ids=lambda page: str(page.relative_to(ROOT)))
 def test_every_python_block_in_the_docs_is_tested(page: Path) -> None:
     untested = []
-    for line, block in python_blocks(page).items():
+    for line, block in list_written_blocks(page).items():
         if (page, line) in blocks_run_by_tests():
             continue
         if find_origin(block) is None:

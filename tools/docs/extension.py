@@ -1,171 +1,22 @@
-"""Insert the generated reference into pages, and adapt autodoc to Landed's public names."""
+"""The Sphinx extension of the documentation site."""
 
 from __future__ import annotations
 
-import builtins
-import enum
-import inspect
 import re
-import sys
-import typing
-from typing import Any
 
 from docutils import nodes
-from sphinx import addnodes
 from sphinx.application import Sphinx
-from sphinx.domains.python import PyMethod
-from sphinx.environment import BuildEnvironment
-from tools.docs import reference
-from tools.docs.related import related_types
-
-from landed._internal.exports import DEFINING_MODULES
-
-INTERNAL_ARGUMENTS = ("runtime", "intake", "recorder", "inner", "store", "sql", "*args")
-"""A class that takes one of these first is created by Landed, so its constructor is not shown."""
+from tools.docs.api import link_name
+from tools.docs.reference import link_command
 
 
-def restore_defining_modules(_app: Sphinx) -> None:
-    """Let autodoc find the source of each exception, which has the docstrings of its attributes."""
-    for value in reference.documented_names():
-        if value in DEFINING_MODULES:
-            value.__module__ = DEFINING_MODULES[value]
-
-
-def expand_markers(_app: Sphinx, docname: str, source: list[str]) -> None:
-    source[0] = reference.expand(source[0])
+def link_requirements(_app: Sphinx, docname: str, source: list[str]) -> None:
+    """Link the names and the commands on the page of requirements to the reference."""
     if docname == "development/requirements":
-        source[0] = re.sub(r"`landed\.[\w.]+`", r"{py:obj}\g<0>", source[0])
+        source[0] = re.sub(r"`(landed\.[\w.]+)`", lambda name: link_name(name[1]), source[0])
         source[0] = re.sub(
-            r"`(landed [a-z -]+)`",
-            lambda m: reference.link_command(m[1], "../reference/"),
-            source[0],
+            r"`(landed [a-z -]+)`", lambda path: link_command(path[1], "../reference/"), source[0]
         )
-
-
-def choose_signature(_app: Sphinx, what: str, _name: str, value: Any, *rest: Any) -> Any:
-    signature = rest[1]
-    if what == "class" and signature:
-        if issubclass(value, enum.Enum) or signature[1:].startswith(INTERNAL_ARGUMENTS):
-            return "", None
-        return signature.replace("<factory>", "..."), None  # a dataclass's default_factory
-    if what == "method" and inspect.isfunction(value) and value.__module__.startswith("httpx"):
-        return "(...)", None
-    return None
-
-
-class Method(PyMethod):
-    """A method whose overloads are shown as the source writes them.
-
-    autodoc turns ``P.args`` into text that Sphinx cannot parse, and misses inherited overloads.
-    """
-
-    def get_signatures(self) -> list[str]:
-        signatures = super().get_signatures()
-        path = signatures[0].partition("(")[0]
-        class_name, _, name = path.rpartition(".")
-        module = sys.modules.get(self.options.get("module", ""))
-        owner = getattr(module, class_name, None)
-        function = getattr(owner, name, None)
-        if not reference.is_defined_here(function):
-            return signatures
-        if overloads := typing.get_overloads(function):
-            signatures = [path + format_as_written(overload) for overload in overloads]
-        elif "~P" in signatures[0]:
-            signatures = [path + format_as_written(function)]
-        return [fill_type_variables(signature, owner) for signature in signatures]
-
-
-class SourceText(str):
-    """An annotation that a signature prints without quotes."""
-
-    __slots__ = ()
-
-    def __repr__(self) -> str:
-        return str(self)
-
-
-def format_as_written(method: Any) -> str:
-    """Return a method's parameters, without ``self``, and its return type."""
-    signature = inspect.signature(method)
-    parameters = [
-        parameter.replace(annotation=SourceText(parameter.annotation))
-        for parameter in list(signature.parameters.values())[1:]
-    ]
-    returns = SourceText(signature.return_annotation)
-    text = str(signature.replace(parameters=parameters, return_annotation=returns))
-    return re.sub(r": P\.(kw)?args", "", text)  # Sphinx would shorten it to "*args: args"
-
-
-def fill_type_variables(signature: str, owner: Any) -> str:
-    """Replace a base class's type variables, so that ``Job.get`` returns ``JobStatus``, not ``S``."""
-    for base in getattr(owner, "__orig_bases__", ()):
-        variables = getattr(typing.get_origin(base), "__parameters__", ())
-        for variable, value in zip(variables, typing.get_args(base), strict=False):
-            if reference.is_defined_here(value):
-                signature = re.sub(rf"[~\w.]*\b{variable.__name__}\b", value.__name__, signature)
-    return signature
-
-
-def adapt_docstring(_app: Sphinx, _what: str, _name: str, value: Any, *rest: Any) -> None:
-    lines = rest[1]
-    default = ("Alias for field number", f"{getattr(value, '__name__', '')}(")
-    if lines and lines[0].startswith(default):
-        lines.clear()  # generated by a named tuple or a dataclass
-    elif inspect.isfunction(value) and value.__module__.startswith("httpx"):
-        lines[:] = [f"Takes the same arguments as ``httpx.Client.{value.__name__}``."]
-    for index, line in enumerate(lines):
-        lines[index] = re.sub(r"`*\bdocs(/[\w/-]+)\.md`*", r":doc:`\1`", line)
-
-
-def show_documented_bases(
-    _app: Sphinx, _name: str, value: type, _options: Any, bases: list[Any]
-) -> None:
-    """Replace an internal base class of an exception by its nearest documented one."""
-    if issubclass(value, BaseException):
-        names = reference.documented_names()
-        bases[:] = [
-            next(one for one in base.__mro__ if one in names or not reference.is_defined_here(one))
-            for base in value.__bases__
-        ]
-
-
-def unlink_builtins(_app: Sphinx, doctree: nodes.document) -> None:
-    """Keep names such as ``type`` and ``Sequence`` from linking to Landed's names that equal them."""
-    for node in list(doctree.findall(addnodes.pending_xref)):
-        name, module = node["reftarget"], node.get("py:module")
-        is_standard = hasattr(builtins, name) or name in typing.__all__
-        is_own = reference.is_defined_here(getattr(sys.modules.get(module), name, None))
-        if node.get("refdomain") == "py" and is_standard and not is_own:
-            node.replace_self(nodes.inline("", name))
-
-
-def qualify_related_types(_app: Sphinx, doctree: nodes.document) -> None:
-    """Link a short name to its own module's related type. The log's ``Batch`` is not ``landed.Batch``."""
-    for node in doctree.findall(addnodes.pending_xref):
-        for name in related_types(node.get("py:module")):
-            if name.endswith(f".{node['reftarget']}"):
-                node["reftarget"] = name
-
-
-def resolve_name(
-    app: Sphinx, env: BuildEnvironment, node: addnodes.pending_xref, text: nodes.Element
-) -> nodes.Element | None:
-    """Link a short or internal name to the one public name that matches it.
-
-    Other types in a signature have no link. An explicit reference must resolve.
-    """
-    if node.get("refdomain") != "py":
-        return None
-    domain, name = env.domains.python_domain, node["reftarget"]
-    suffix = "." + re.sub(r"^landed(\.[a-z_]+)*\.(?=[A-Z])", "", name)
-    found = [
-        each for each, one in domain.objects.items() if each.endswith(suffix) and not one.aliased
-    ]
-    if len(found) == 1 and suffix[1].isupper():
-        source = node.get("refdoc", env.docname)
-        return domain.resolve_xref(env, source, app.builder, "obj", found[0], node, text)
-    is_type_argument = len(suffix) == 2 or name.startswith("collections.abc.")  # of a base class
-    return text if "refwarn" not in node or is_type_argument else None
 
 
 def write_llms_txt(app: Sphinx, _error: Exception | None) -> None:
@@ -182,14 +33,6 @@ def hide_development_pages(app: Sphinx, _doctree: nodes.document) -> None:
 
 def setup(app: Sphinx) -> None:
     app.setup_extension("tools.docs.links")
-    app.add_directive_to_domain("py", "method", Method, override=True)
-    app.connect("builder-inited", restore_defining_modules)
     app.connect("build-finished", write_llms_txt)
-    app.connect("source-read", expand_markers)
-    app.connect("autodoc-process-signature", choose_signature)
-    app.connect("autodoc-process-docstring", adapt_docstring)
-    app.connect("autodoc-process-bases", show_documented_bases)
+    app.connect("source-read", link_requirements)
     app.connect("doctree-read", hide_development_pages)
-    app.connect("doctree-read", unlink_builtins)
-    app.connect("doctree-read", qualify_related_types)
-    app.connect("missing-reference", resolve_name, priority=900)

@@ -6,6 +6,7 @@ includes a highlighted copy of each linked file and a listing of each linked dir
 
 from __future__ import annotations
 
+import ast
 import html
 import re
 from collections.abc import Iterator
@@ -24,6 +25,7 @@ CODE_OR_LINK = re.compile(
 )
 LEXERS = {".py": "python", ".js": "javascript", ".toml": "toml", ".json": "json", ".yml": "yaml"}
 LEXERS |= {".yaml": "yaml", ".html": "html", ".ts": "typescript", ".sql": "sql"}
+DEFINITIONS = (ast.ClassDef, ast.FunctionDef, ast.AsyncFunctionDef)
 
 logger = logging.getLogger(__name__)
 linked: set[Path] = set()
@@ -70,12 +72,25 @@ def page_name(path: Path) -> str:
     return "source/" + re.sub(r"(^|/)\.", r"\1_", str(path.relative_to(ROOT)))
 
 
+@cache
+def list_definitions(path: Path) -> dict[int, str]:
+    """Return the names of a file's classes, functions and methods, by their first line."""
+    lines: dict[str, int] = {}
+    for node in ast.parse(path.read_bytes()).body:
+        if isinstance(node, DEFINITIONS):
+            lines[node.name] = node.lineno  # the last one wins, because it follows the overloads
+        if isinstance(node, ast.ClassDef):
+            methods = (one for one in node.body if isinstance(one, DEFINITIONS))
+            lines |= {f"{node.name}.{method.name}": method.lineno for method in methods}
+    return {line: name for name, line in lines.items()}
+
+
 def resolve_links(app: Sphinx, doctree: nodes.document, docname: str) -> None:
     for link in doctree.findall(nodes.reference):
         if link.get("refuri", "").startswith("repo:"):
             path = ROOT / link["refuri"].removeprefix("repo:")
             link["refuri"] = app.builder.get_relative_uri(docname, page_name(path))
-            if path.is_file() and f"def {link.astext()}(" in path.read_text("utf-8"):
+            if path.suffix == ".py" and link.astext() in list_definitions(path).values():
                 link["refuri"] += f"#{link.astext()}"
 
 
@@ -98,7 +113,10 @@ def collect_source_pages(app: Sphinx) -> Iterator[tuple[str, dict[str, str], str
             body = app.builder.highlighter.highlight_block(
                 path.read_text("utf-8"), lexer, force=True
             )
-            body = re.sub(r'<span class="nf">(\w+)', r'<span class="nf" id="\1">\1', body)
+            lines = body.split("\n")
+            for line, definition in list_definitions(path).items() if lexer == "python" else ():
+                lines[line - 1] = f'<span id="{definition}"></span>{lines[line - 1]}'
+            body = "\n".join(lines)
         title = html.escape(str(path.relative_to(ROOT)))
         yield name, {"title": title, "body": f'<h1 class="path">{title}</h1>{body}'}, "page.html"
 
@@ -110,6 +128,6 @@ def is_source(path: Path) -> bool:
 
 
 def setup(app: Sphinx) -> None:
-    app.connect("source-read", rewrite_links, priority=600)  # after pages are generated
+    app.connect("source-read", rewrite_links, priority=600)  # after other links are added
     app.connect("doctree-resolved", resolve_links)
     app.connect("html-collect-pages", collect_source_pages)

@@ -11,7 +11,6 @@ from urllib.parse import unquote, urlsplit
 import pytest
 from playwright.sync_api import expect, sync_playwright
 
-from tests.project.public_surface import snapshot
 from tests.system.browser.conftest import BROWSER, FLAGS, PATIENCE_MS
 
 SITE = Path(__file__).parents[3] / "build/docs"
@@ -50,21 +49,18 @@ def test_every_internal_link_on_the_docs_site_leads_to_an_existing_file_and_anch
     assert [] == broken
 
 
-def test_the_docs_site_documents_every_public_python_name_and_cli_command() -> None:
-    documented = anchors(SITE / "log/api.html").union(*map(anchors, SITE.glob("reference/*.html")))
-    names = [
-        line.partition("(")[0] for line in snapshot("Python names") if " = landed." not in line
-    ]
-    # The snapshot repeats a dataclass's inherited fields, which are documented with its base class.
-    documented |= {
-        re.sub(r".*\.ReceivedEvent\.", "landed.aggregates.AggregateEvent.", name)
-        for name in documented
-    }
-    documented |= {name.replace(".StandardWebhooks.", ".Svix.") for name in documented}  # an alias
-    assert [] == [name for name in names if name.split()[0] not in documented]
-    commands = [re.match(r"landed(?: [a-z][a-z-]*)*", line)[0] for line in snapshot("Commands")[1:]]
-    cli = anchors(SITE / "reference/cli.html")
-    assert [] == [command for command in commands if command.replace(" ", "-") not in cli]
+@pytest.mark.parametrize(
+    ("name", "definition"),
+    [("Landed.run", "def run("), ("Api", "class Api"), ("install", "def install(")],
+)
+def test_a_source_link_of_the_api_reference_shows_the_definition(
+    tab, name: str, definition: str
+) -> None:
+    tab.goto((SITE / "reference/api.html").as_uri())
+    tab.locator('a[href^="../source/"]').get_by_text(name, exact=True).click()
+    tab.wait_for_url(f"**/source/**#{name}")
+    line = tab.content().partition(f'<span id="{name}">')[2].partition("\n")[0]
+    assert definition in re.sub("<[^>]+>", "", line)
 
 
 def test_the_site_serves_the_one_page_as_llms_txt() -> None:
@@ -76,26 +72,13 @@ def test_the_site_serves_the_one_page_as_llms_txt() -> None:
 
 
 def test_the_built_docs_site_contains_no_unrendered_markup() -> None:
-    left = re.compile(
-        r"``|:(?:class|meth|func|doc|param)\b:?`|\{py:|<!-- (?:generated|include):|\[![A-Z]+\]"
-    )
+    left = re.compile(r"``|:(?:class|meth|func|doc|param)\b:?|<!-- include:|\[![A-Z]+\]")
     assert [] == [
         f"{page.relative_to(SITE)}: {found}"
         for page in pages()
         if not page.is_relative_to(SITE / "source")
         for found in left.findall(re.sub(r"(?s)<(pre|code)\b.*?</\1>", "", read(page)))
     ]
-
-
-def test_every_signature_in_the_reference_is_parsed() -> None:
-    """Sphinx prints a signature that it cannot parse as one line of raw, fully qualified names."""
-    signatures = [
-        unescape(re.sub("<[^>]+>", "", markup))
-        for page in [SITE / "log/api.html", *SITE.glob("reference/*.html")]
-        for markup in re.findall(r'(?s)<dt class="sig sig-object py".*?</dt>', read(page))
-    ]
-    assert any("run_sync(" in signature for signature in signatures)
-    assert [] == [signature for signature in signatures if re.search("~|<factory>", signature)]
 
 
 @pytest.fixture(scope="module")
