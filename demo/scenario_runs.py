@@ -4,12 +4,11 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Sequence
-from dataclasses import dataclass, field
-from typing import Final, Literal
+from typing import Final
 from uuid import uuid4
 
 from demo.recipients import Recipients
+from demo.scenario_results import Run
 from demo.shops import Shops
 
 logger: Final = logging.getLogger(__name__)
@@ -19,38 +18,6 @@ RUNNING_MAX: Final = 6
 TIMEOUT_S: Final = 120
 """Allows for a slow machine, and for an effect whose worker another visitor has killed."""
 _RETAINED_MAX: Final = 200
-
-
-@dataclass(frozen=True)
-class Step:
-    """An arrow of a diagram. See static/trip.js."""
-
-    text: str
-    detail: str
-    ends: Literal["shop", "bank"] = "shop"
-    back: bool = False
-    tone: Literal["good", "bad", "note"] | None = None
-
-
-@dataclass(frozen=True)
-class Verdict:
-    """The result of a run."""
-
-    text: str
-    explanation: str
-    is_good: bool
-    details: Sequence[tuple[str, str]] = ()
-    link: tuple[str, str] | None = None
-    """A label and a relative URL."""
-
-
-@dataclass
-class Run:
-    """What a scenario has observed so far. It ends with a verdict or an error."""
-
-    steps: list[Step] = field(default_factory=list)
-    verdict: Verdict | None = None
-    error: str | None = None
 
 
 class ScenarioRuns:

@@ -19,7 +19,7 @@ import httpx
 from demo.http import HOST
 from demo.processes import Child, ChildFailedError, module
 from demo.recipients import Recipients
-from demo.scenario_runs import Run, Step, Verdict
+from demo.scenario_results import Run, Step, Verdict
 from demo.shops import Shops
 from landed.providers import Svix
 
