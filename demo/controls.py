@@ -35,15 +35,11 @@ class Controls:
             case "GET", "runs", id_ if id_ in self._scenarios.runs:
                 return build_response(200, asdict(self._scenarios.runs[id_]))
             case "POST", ("kill" | "runs") as action:
-                return self._post(action, head, body)
+                return self._post(action, body)
             case _:
                 return problem_response(404, title="The demo has no such control.")
 
-    def _post(self, action: str, head: RequestHead, body: bytes) -> bytes:
-        # A cross-origin request with this content type needs a CORS preflight, which is never
-        # allowed.
-        if head.headers.get("content-type", "").partition(";")[0].strip() != "application/json":
-            return problem_response(415, title="Send application/json.")
+    def _post(self, action: str, body: bytes) -> bytes:
         try:
             name = json.loads(body)["name"]
         except (ValueError, KeyError, TypeError, RecursionError):

@@ -76,6 +76,18 @@ def is_direct_host(host: str) -> bool:
     return True
 
 
+async def require_json(head: RequestHead, _body: bytes) -> bytes | None:
+    """Return a rejection for a POST that a page of another site could have sent, or else ``None``.
+
+    For JSON, and for every other method that writes, a browser first needs a CORS preflight, which
+    the demo never allows.
+    """
+    content_type = head.headers.get("content-type", "").partition(";")[0].strip()
+    if head.method == "POST" and content_type != "application/json":
+        return problem_response(415, title="Send application/json.")
+    return None
+
+
 def parse_head(data: bytes, *, body_max: int) -> RequestHead:
     """Parse a request head, including its final empty line.
 
