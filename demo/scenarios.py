@@ -7,10 +7,12 @@ from __future__ import annotations
 
 import asyncio
 import json
+import os
 import tempfile
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from contextlib import asynccontextmanager, contextmanager, suppress
 from dataclasses import dataclass
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any, Final
 
@@ -25,6 +27,8 @@ from landed.providers import Svix
 
 _POLL_S: Final = 0.1
 _DUPLICATES: Final = 5
+_DAYS: Final = 15
+"""One day more than the default retention."""
 _OWN_DATABASE: Final = "This run had its own database, so the dashboard does not show it."
 Json = dict[str, Any]
 
@@ -42,6 +46,8 @@ class Stage:
     folder: Path
     """The folder of ``shop``'s database."""
     drawn_records: int = 0
+    disposition: str = ""
+    """What the application made of the latest delivery, such as ``accepted`` or ``duplicate``."""
 
     def draw(self, text: str, detail: str = "", **style: Any) -> None:
         """Add a step to the diagram."""
@@ -69,6 +75,7 @@ class Stage:
         signer = Svix(secret or self.shops.secret)
         headers, body = signer.sign(type, {"sale": self.sale, **data}, self.event_id(number))
         response = await self._request("POST", "/landed/marketplace", headers=headers, content=body)
+        self.disposition = response.headers.get("Landed-Disposition", "")
         return response.status_code
 
     def event_id(self, number: int) -> str:
@@ -112,21 +119,37 @@ class Stage:
     async def run_command(self, *arguments: str) -> Any:
         """Return the JSON output of a ``landed`` command, or ``None`` if it has found nothing."""
         database = ("--database", self.shops.database_url(self.folder))
+        output, _ = await self.run_module("landed", *arguments, *database, "--json")
+        return output
+
+    async def replay(self, since: str) -> tuple[Json | None, str]:
+        """Run ``landed replay`` as an operator. Return its report, or ``None``, and its error."""
+        return await self.run_module(
+            *("landed", "replay", "marketplace", "--since", since, "--app", "demo.shop:landed"),
+            *("--approved-by", "ann", "--rate", "20", "--json"),
+        )
+
+    async def run_module(self, *arguments: str) -> tuple[Any, str]:
+        """Run a Python module on the run's database. Return its JSON output and its error output."""
         process = await asyncio.create_subprocess_exec(
-            *module("landed", *arguments, *database, "--json"),
+            *module(*arguments),
             stdout=asyncio.subprocess.PIPE,
-            stderr=asyncio.subprocess.DEVNULL,
+            stderr=asyncio.subprocess.PIPE,
+            env={**os.environ, **self.shops.environment(self.folder)},
             start_new_session=True,  # so that only the demo receives Ctrl-C
         )
         try:
-            output, _ = await process.communicate()
+            output, errors = await process.communicate()
         finally:
             if process.returncode is None:
                 process.kill()
                 await process.wait()
+        error = errors.decode(errors="replace").strip()
         if process.returncode not in (0, 1):
-            raise ChildFailedError(f"`landed {arguments[0]}` exited with {process.returncode}")
-        return json.loads(output or "null")
+            raise ChildFailedError(
+                f"`{' '.join(arguments)}` exited with {process.returncode}: {error}"
+            )
+        return json.loads(output or "null"), error
 
     async def _request(self, method: str, path: str, **options: Any) -> httpx.Response:
         while True:  # a visitor of another page may have killed the shared application
@@ -254,12 +277,57 @@ async def change_amount(stage: Stage) -> Verdict:
     )
 
 
+async def replay_event(stage: Stage) -> Verdict:
+    """Replay an event while it is retained. After its retention, replay it and deliver it again."""
+    since = f"{datetime.now(UTC):%Y-%m-%dT%H:%M:%SZ}"  # noqa: TID251
+    bill = f"Bill {_format_cents(4900)} for sale {stage.sale}"
+    with stage.own_database():
+        async with stage.own_process():
+            stage.draw(bill)
+            stage.draw_status(await stage.deliver("sale.billed", {"cents": 4900}))
+            await stage.wait_for_notes(1)
+            report, error = await stage.replay(since)
+            if report is None:
+                raise ChildFailedError(f"`landed replay` failed: {error}")
+            stage.draw("An operator replays", _count(report["replayed"], "event"), tone="note")
+            notes = await stage.wait_for_notes(1 + report["replayed"])
+            if is_known := notes[1:] == ["already billed"]:
+                stage.draw("The handler runs again", "its charge already exists", tone="note")
+        withheld, error = await stage.run_module("demo.pass_days", str(_DAYS))
+        if withheld is None:
+            raise ChildFailedError(f"The days did not pass: {error}")
+        is_deleted = not await stage.find_receipts()
+        fate = "retention deletes the event" if is_deleted else "the event is still stored"
+        stage.draw(f"{_DAYS} days pass", fate, tone="note")
+        late_report, error = await stage.replay(since)
+        is_rejected = late_report is None and "retention" in error
+        late = "rejected" if is_rejected else "not rejected"
+        stage.draw("The operator replays it again", late, tone="note")
+        async with stage.own_process():
+            stage.draw(bill, "the same event")
+            stage.draw_status(
+                await stage.deliver("sale.billed", {"cents": 4900}), stage.disposition
+            )
+    stage.draw_records()
+    charges = stage.drawn_records + withheld
+    return Verdict(
+        f"{_count(charges, 'charge')}. The late replay was {late}, and the redelivery was "
+        f"{'a duplicate' if stage.disposition == 'duplicate' else stage.disposition}.",
+        "A replay runs the handler again, but a used key starts no second charge. Retention leaves a "
+        "marker without the payload, which still detects a duplicate. The days were simulated. "
+        + _OWN_DATABASE,
+        is_good=is_known and is_rejected and (charges, stage.disposition) == (1, "duplicate"),
+        details=[("Error", error.removeprefix("landed: "))] if error else (),
+    )
+
+
 SCENARIOS: Final[dict[str, Callable[[Stage], Awaitable[Verdict]]]] = {
     "duplicates": deliver_duplicates,
     "crash": kill_after_receipt,
     "bad-events": send_bad_events,
     "old-update": deliver_old_update,
     "other-amount": change_amount,
+    "replay": replay_event,
 }
 
 

@@ -292,10 +292,11 @@ def sale_paid(event: ReceivedEvent[Sale], db: Session) -> None:
 
 @marketplace.on("sale.billed")
 def sale_billed(event: ReceivedEvent[Bill], db: Session) -> None:
-    """Enqueue the charge, unless the sale was already billed with another amount."""
+    """Enqueue the charge, unless the sale was already billed."""
     try:
-        bill.later(db, event.data.sale, event.data.cents)
-    except PayloadMismatchError:  # without this, an operator gets an incident
+        if not bill.later(db, event.data.sale, event.data.cents).created:
+            db.add(Note(sale=event.data.sale, state="already billed"))
+    except PayloadMismatchError:  # another amount. Without this, an operator gets an incident
         db.add(Note(sale=event.data.sale, state="refused"))
 
 

@@ -30,13 +30,17 @@ class Shops:
             lambda port: module("demo.shop_server", str(port)),
             ready="demo shop: listening on",
             folder=self.folder,
-            environment={
-                "LANDED_DEMO_URL": self._url,
-                "LANDED_DEMO_SECRET": self.secret,
-                "LANDED_DEMO_DATABASE": self.database_url(folder),
-                "LANDED_DEMO_WORKER": str(int(has_worker)),
-            },
+            environment={**self.environment(folder), "LANDED_DEMO_WORKER": str(int(has_worker))},
         )
+
+    def environment(self, folder: Path) -> dict[str, str]:
+        """Return the variables for a process that imports the application, with its database in ``folder``."""
+        return {
+            "PYTHONPATH": str(Path(__file__).parents[1]),
+            "LANDED_DEMO_URL": self._url,
+            "LANDED_DEMO_SECRET": self.secret,
+            "LANDED_DEMO_DATABASE": self.database_url(folder),
+        }
 
     def database_url(self, folder: Path) -> str:
         """Return the URL of the application's database in a folder."""

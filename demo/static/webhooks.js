@@ -29,6 +29,11 @@ const SCENARIOS = [
     question: "Two events disagree about one charge. Which amount counts?",
     situation: "Their ids differ, so neither is a duplicate. But both ask you to charge for the same sale.",
     action: "Ask for the same charge with another amount",
+  }, {
+    name: "replay", tab: "A replay", recipient: "Billing",
+    question: "You replay an old event. Is the customer charged again?",
+    situation: "After a fix, an operator passes stored events to their handler again. Landed retains them for 14 days, and this billing system charges for every request.",
+    action: "Replay an event now, and again after its retention",
   },
 ];
 
