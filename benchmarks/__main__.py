@@ -2,7 +2,7 @@
 
 examples:
   python -m benchmarks                  run every scenario
-  python -m benchmarks --quick          the same with a tenth of the tasks
+  python -m benchmarks --quick          the same with two rounds, to see that it works
   python -m benchmarks jobs effects     run two scenarios
   python -m benchmarks --publish        run everything, then update the README's table and chart
   python -m benchmarks --load benchmarks/results/latest.json --publish
@@ -12,7 +12,7 @@ examples:
 
 The run starts its own PostgreSQL in a temporary folder. Set TMPDIR to measure another disk.
 It also starts Redis for Celery. Without redis-server, it names the rows that it skips.
-The exit status is 1 only if a scenario fails to run.
+The exit status is 1 if a scenario fails to run, or if --publish refuses a disturbed run.
 """
 
 import argparse
@@ -39,8 +39,8 @@ def main() -> None:
     print(results.text())
     if failed:
         sys.exit(f"Not measured: {', '.join(failed)}. Any errors are shown above.")
-    if options.publish and results.skipped:
-        sys.exit("Nothing was published, because rows were skipped.")
+    if options.publish and (obstacles := results.find_obstacles()):
+        sys.exit("\n  ".join(["Nothing was published:", *obstacles]))
     if options.publish:
         results.publish()
         print(f"Updated the project's README, and the table and chart in {HERE}", file=sys.stderr)
@@ -59,13 +59,15 @@ def run(options: argparse.Namespace) -> tuple[Results, list[str]]:
         for number, name in enumerate(options.names, 1):
             bench.progress(f"{number}/{len(options.names)} {name}: {SCENARIOS[name].__doc__}")
             try:
-                with bench.cleanup:
+                with bench.watching_machine(), bench.cleanup:
                     results.rows.extend(SCENARIOS[name](bench))
                 unfinished.remove(name)
             except KeyboardInterrupt:
                 break
             except Exception:  # noqa: BLE001  # the other scenarios are still worth running
                 traceback.print_exc()
+            if options.publish and results.find_disturbances():
+                return results, []  # the remaining scenarios could not be published either
     return results, unfinished
 
 
@@ -80,8 +82,8 @@ def parse_options() -> argparse.Namespace:
     )
     add = parser.add_argument
     add("names", nargs="*", metavar="SCENARIO", help="default: all")
-    add("--quick", action="store_true", help="use a tenth of the tasks, and smaller tables")
-    add("--rounds", type=int, metavar="N", help="measurements per side (default: 3; quick: 2)")
+    add("--quick", action="store_true", help="use two rounds, and smaller tables")
+    add("--rounds", type=int, metavar="N", help="slices per side, for most rows (default: 20)")
     add(
         "--json",
         type=Path,
@@ -110,7 +112,7 @@ def parse_options() -> argparse.Namespace:
     if options.rounds is not None and options.rounds < 1:
         parser.error("--rounds must be at least 1")
     options.names = list(dict.fromkeys(options.names or SCENARIOS))
-    options.rounds = options.rounds or (2 if options.quick else 3)
+    options.rounds = options.rounds or (2 if options.quick else 20)
     return options
 
 

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import asyncio
 import json
+import math
 import os
 import platform
+import random
 import re
 import select
 import shutil
@@ -30,7 +32,6 @@ import landed
 from tests.support import postgres
 from tests.support.postgres import Cluster
 
-T = TypeVar("T")
 R = TypeVar("R")
 HERE = Path(__file__).parent
 SRC = Path(landed.__file__).resolve().parents[1]
@@ -90,18 +91,39 @@ class Bench:
                 f"Cannot read commit {commit}. In a shallow clone, run `git fetch --unshallow`."
             )
         shutil.unpack_archive(archive, self.folder / commit)
-        return {
-            "PYTHONPATH": os.pathsep.join([str(self.folder / commit / "src"), str(HERE.parent)])
-        }
+        return importing_from(self.folder / commit / "src")
 
-    def interleave(self, sides: Mapping[str, T], measure: Callable[[T], R]) -> dict[str, list[R]]:
-        """Measure each side once per round. Every other round runs in reverse order."""
-        samples: dict[str, list[R]] = {name: [] for name in sides}
-        for number in range(self.rounds):
-            for name in list(sides)[:: -1 if number % 2 else 1]:
-                self.progress(f"round {number + 1} of {self.rounds}: {name}")
-                samples[name].append(measure(sides[name]))
-        return samples
+    def interleave(
+        self, sides: Mapping[str, Callable[[], R]], *, share: float = 1
+    ) -> dict[str, list[R]]:
+        """Run a slice of each side in each round, and return the results by side.
+
+        A machine's speed drifts within seconds, so a slice should take less than half a second. The
+        order is random, so that no side always follows another. ``share`` multiplies the rounds.
+        """
+        rounds = math.ceil(share * self.rounds)
+        self.progress(f"{rounds} rounds of {', '.join(sides)}")
+        for run in sides.values():
+            run()  # opens the connections, and prepares their statements
+        results: dict[str, list[R]] = {name: [] for name in sides}
+        for _ in range(rounds):
+            for name in random.sample(list(sides), len(sides)):
+                results[name].append(sides[name]())
+        return results
+
+    @contextmanager
+    def watching_machine(self) -> Iterator[None]:
+        """Record the share of the CPU that other processes took during the block, if it is the highest yet."""
+        started, before_s = time.monotonic(), other_cpu_s()
+        yield
+        capacity_s = (time.monotonic() - started) * self.conditions["cores"]
+        share = round((other_cpu_s() - before_s) / capacity_s, 2)
+        self.conditions["other_cpu"] = max(share, self.conditions["other_cpu"])
+
+
+def importing_from(src: Path) -> dict[str, str]:
+    """Return the environment in which a deployment imports Landed from this folder."""
+    return {"PYTHONPATH": os.pathsep.join([str(src), str(HERE.parent)])}
 
 
 @contextmanager
@@ -119,8 +141,8 @@ def open_bench(*, is_quick: bool, rounds: int, src: Path = SRC) -> Iterator[Benc
         "rounds": rounds,
         "is_quick": is_quick,
         "versions": versions,
+        "other_cpu": 0.0,
     }
-    cpu_before = other_cpu_s()
     with tempfile.TemporaryDirectory(prefix="landed-bench-") as temporary:
         folder = Path(temporary)
         folder.chmod(0o755)  # under root, PostgreSQL runs as another user
@@ -128,16 +150,18 @@ def open_bench(*, is_quick: bool, rounds: int, src: Path = SRC) -> Iterator[Benc
             with psycopg.connect(cluster.conninfo()) as db:
                 versions["PostgreSQL"] = db.info.parameter_status("server_version").split()[0]
             bench = Bench(cluster, folder, is_quick, rounds, src, conditions)
-            with bench.cleanup:
+            with bench.watching_machine(), bench.cleanup:
                 yield bench
-    capacity_s = (time.monotonic() - bench.started) * conditions["cores"]
-    conditions["other_cpu"] = round(max(0, other_cpu_s() - cpu_before) / capacity_s, 2)
 
 
 def other_cpu_s() -> float:
-    """Return the machine's CPU time, less that of this process and its exited children."""
+    """Return the machine's CPU time, less that of this process and its descendants."""
+    own_s = 0.0
+    for process in psutil.Process(), *psutil.Process().children(recursive=True):
+        with suppress(psutil.NoSuchProcess):
+            own_s += sum(process.cpu_times()[:4])  # includes its children that have exited
     machine = psutil.cpu_times()
-    return machine.user + machine.nice + machine.system - sum(os.times()[:4])
+    return machine.user + machine.nice + machine.system - own_s
 
 
 class Deployment:
@@ -161,7 +185,8 @@ class Deployment:
         self._measured: list[psutil.Process] = []
         self._environment = {
             **{key: value for key, value in os.environ.items() if "proxy" not in key.lower()},
-            "PYTHONPATH": os.pathsep.join([str(bench.src), str(HERE.parent)]),
+            **importing_from(bench.src),
+            "PYTHONHASHSEED": "0",  # or equal sides would differ in their dictionaries' collisions
             "BENCH_DATABASE_URL": f"postgresql://postgres@/{name}?host={cluster.sockets}",
             "BENCH_PROVIDER_URL": f"http://127.0.0.1:{free_port()}",
             "BENCH_MARKS": str(folder / "marks"),
@@ -275,6 +300,10 @@ class Deployment:
         query = f"{UNFINISHED[self.library]} LIMIT 1".encode()
         wait_until(lambda: not self.db.execute(query).rowcount, f"{self.library} to finish")
 
+    def count_wal_bytes(self) -> int:
+        """Return the bytes of WAL that the whole server has written so far."""
+        return int(self.db.execute("SELECT pg_current_wal_lsn() - '0/0'").fetchone()[0])
+
     @contextmanager
     def meter(self, count: int) -> Iterator[Meter]:
         """Measure the time and the CPU that a block takes for ``count`` tasks."""
@@ -355,6 +384,40 @@ class App:
         self.call("start")
         yield
         self.call("stop")
+
+
+class Workers:
+    """Running workers that are suspended between two slices.
+
+    So they find a whole backlog, however slow its producer is, and they do not poll while another
+    side is measured. They are not restarted, because a start takes longer than a slice.
+    """
+
+    def __init__(self, bench: Bench, producer: App, pids: Iterable[int]) -> None:
+        self.producer, self._pids = producer, list(pids)
+        bench.cleanup.callback(self._signal, signal.SIGCONT)
+        self._signal(signal.SIGSTOP)
+
+    def _signal(self, number: int) -> None:
+        for pid in self._pids:
+            os.kill(pid, number)
+
+    @contextmanager
+    def resumed(self) -> Iterator[None]:
+        self._signal(signal.SIGCONT)
+        yield
+        self._signal(signal.SIGSTOP)
+
+    def drain(self, count: int, **arguments: Any) -> Sample:
+        """Enqueue tasks, and run them. The rate leaves out the wait for the first task's start."""
+        deployment = self.producer.deployment
+        keys = self.producer.enqueue(count, **arguments)
+        with deployment.meter(count) as meter, self.resumed():
+            deployment.wait_until_finished("end", keys)
+        starts, ends = deployment.marks("start"), deployment.marks("end")
+        meter.started = min(starts.get(key, ends[key]) for key in keys)
+        meter.ended = max(ends[key] for key in keys)
+        return meter.sample()
 
 
 @dataclass

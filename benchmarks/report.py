@@ -7,6 +7,7 @@ import math
 import re
 from dataclasses import asdict, dataclass, field
 from html import escape
+from itertools import accumulate
 from pathlib import Path
 from statistics import median
 from typing import Any, NamedTuple
@@ -27,11 +28,16 @@ SUMMARY = (
 In each, both sides have the same number of processes.
 """
 SUMMARY_HEADINGS = ("", "Landed, per second", "Compared with", "Rate ratio", "CPU ratio")
+CONTROL = "Landed itself (control)"
+"""A second, equal deployment. Its true ratio is 1, so it shows the error of the measurement."""
+CONTROL_RANGE = (0.9, 1.1)
+OTHER_CPU_MAX = 0.1
+"""A steady load slows equal sides alike, so the controls miss it. It still changes the other ratios."""
 GENERATED = re.compile(r"(?<=<!-- generated -->\n).*?(?=<!-- end generated -->)", re.DOTALL)
 
 
 class Sample(NamedTuple):
-    """One side's result in one round."""
+    """One side's result in one slice."""
 
     value: float
     cpu_ms: float | None = None
@@ -53,8 +59,10 @@ class Row:
     unit: str = "per s"
 
     def __post_init__(self) -> None:
-        self.own = [Sample(*one) for one in self.own]
-        self.other = [Sample(*one) for one in self.other]
+        self.own, self.other = (
+            [Sample(*(figure and round(figure, 4) for figure in one)) for one in samples]
+            for samples in (self.own, self.other)
+        )
 
     def ratios(self, name: str) -> list[float]:
         """Return Landed's ``value`` or ``cpu_ms`` divided by the other side's, for each round."""
@@ -77,7 +85,7 @@ class Row:
 
     def summary_cells(self, label: str) -> tuple[str, ...]:
         rate = number(median(one.value for one in self.own))
-        ratios = (number(median(self.ratios(name))) for name in Sample._fields)
+        ratios = (format_ratios(self.ratios(name)).replace("*", "") for name in Sample._fields)
         return (label, rate, self.against, *ratios)
 
     def _format_side(self, samples: list[Sample]) -> str:
@@ -100,13 +108,39 @@ class Results:
     def skipped(self) -> list[Row]:
         return [row for row in self.rows if not row.other]
 
+    def find_disturbances(self) -> list[str]:
+        """Describe each sign that the machine was too noisy for these results."""
+        signs = []
+        if (share := self.conditions["other_cpu"]) > OTHER_CPU_MAX:
+            signs.append(f"Other processes used up to {share:.0%} of the CPU.")
+        lowest, highest = CONTROL_RANGE
+        for row in self.rows:
+            for name, figure in zip(Sample._fields, ("rate", "CPU"), strict=True):
+                interval = row.against == CONTROL and median_interval(row.ratios(name))
+                if interval and not lowest <= interval[0] <= interval[1] <= highest:
+                    signs.append(
+                        f"{row.title}: the control's {figure} ratio is {interval[0]:.3f} to"
+                        f" {interval[1]:.3f}, which is not within {lowest} to {highest}."
+                    )
+        return signs
+
+    def find_obstacles(self) -> list[str]:
+        """Describe each reason not to publish these results."""
+        obstacles = self.find_disturbances()
+        controls = [row for row in self.rows if row.against == CONTROL]
+        if not controls or not all(median_interval(row.ratios("value")) for row in controls):
+            obstacles.append("The run has no control, or too few rounds for an interval.")
+        if self.skipped:
+            obstacles.append("Rows were skipped.")
+        return obstacles
+
     @classmethod
     def load(cls, path: Path) -> Results:
         stored = json.loads(path.read_text(encoding="utf-8"))
         return cls(stored["conditions"], [Row(**row) for row in stored["rows"]])
 
     def save(self, path: Path) -> None:
-        rows = ",\n".join(f"  {json.dumps(asdict(row))}" for row in self.rows)
+        rows = ",\n".join(f"  {json.dumps(asdict(row), separators=',:')}" for row in self.rows)
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_text(
             f'{{"conditions": {json.dumps(self.conditions)},\n "rows": [\n{rows}\n]}}\n',
@@ -116,13 +150,12 @@ class Results:
     def caption(self) -> str:
         facts = self.conditions
         versions = ", ".join(f"{name} {version}" for name, version in facts["versions"].items())
-        caption = f"Commit {facts['commit']}, {facts['cores']} cores, {facts['rounds']} rounds. {versions}."
+        caption = f"Commit {facts['commit']}, {facts['cores']} cores. {versions}."
         if facts["is_quick"]:
             caption += " Measured with `--quick`, on small samples."
-        if facts["other_cpu"] > 0.15:
-            caption += (
-                f" Other processes used {facts['other_cpu']:.0%} of the CPU, so rates and delays"
-                " are unreliable."
+        if signs := self.find_disturbances():
+            caption += "\n  ".join(
+                [" The machine was disturbed, so the figures are unreliable:", *signs]
             )
         return caption
 
@@ -215,8 +248,22 @@ def format_table(headings: tuple[str, ...], rows: list[tuple[str, ...]]) -> str:
     return "".join(f"| {' | '.join(cells)} |\n" for cells in lines)
 
 
+def median_interval(values: list[float]) -> tuple[float, float] | None:
+    """Return a 95 % confidence interval of the median, or ``None`` for fewer than six values.
+
+    Each value is below the true median with a probability of one half, so the bounds are two of the
+    sorted values, at the ranks that the binomial distribution gives. That assumes no shape of the noise.
+    """
+    count = len(values)
+    tails = accumulate(math.comb(count, below) / 2**count for below in range(count))
+    rank = sum(tail <= 0.025 for tail in tails)
+    ordered = sorted(values)
+    return (ordered[rank - 1], ordered[-rank]) if rank else None
+
+
 def format_ratios(ratios: list[float]) -> str:
-    spread = f" ({number(min(ratios))} to {number(max(ratios))})" if len(ratios) > 1 else ""
+    interval = median_interval(ratios)
+    spread = f" ({number(interval[0])} to {number(interval[1])})" if interval else ""
     return f"**{number(median(ratios))}**{spread}" if ratios else ""
 
 

@@ -1,7 +1,7 @@
 """The scenarios. Each yields rows of the results table.
 
 To add one, put its application in ``benchmarks/apps`` and write a function with ``@scenario``:
-deploy each side, pass a measuring function to ``bench.interleave``, and yield a ``Row``. A new
+deploy each side, pass its measuring function to ``compare``, and yield a ``Row``. A new
 library also needs an entry in ``UNFINISHED``. The function's docstring appears in ``--help``.
 """
 
@@ -10,10 +10,9 @@ import random
 import time
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import ExitStack
 from functools import partial
 from statistics import median, quantiles
-from typing import TypeVar
+from typing import Final, TypeVar
 from uuid import uuid4
 
 from benchmarks import services
@@ -27,9 +26,10 @@ from benchmarks.harness import (
     Deployment,
     Request,
     Server,
+    Workers,
     wait_until,
 )
-from benchmarks.report import Row, Sample
+from benchmarks.report import CONTROL, SUMMARY, Row, Sample
 from benchmarks.services import Service, Setup
 
 from landed.providers import Stripe
@@ -42,7 +42,9 @@ R = TypeVar("R")
 Figures = Mapping[str, list[Sample]]
 """The samples of one side, by what they measure, such as ``rate`` or ``logins``."""
 LATENCY_S = 0.3
-PREVIOUS_VERSION, PREVIOUS_COMMIT = "0.4.0", "ceaf1ec8"
+PREVIOUS_VERSION, PREVIOUS_COMMIT = "0.5.0", "39935b06"
+HEADLINE: Final = 3
+"""The rows of the project's README get this many times the usual rounds, and each has a control."""
 
 
 def scenario(function: Scenario) -> Scenario:
@@ -51,17 +53,22 @@ def scenario(function: Scenario) -> Scenario:
 
 
 def compare(
-    bench: Bench, sides: Mapping[str, tuple[Callable[[int], R], int]]
+    bench: Bench, sides: Mapping[str, tuple[Callable[[int], R], int]], *, share: float = 1
 ) -> dict[str, list[R]]:
-    """Warm up and measure each side, which is a function that runs tasks and their number."""
-    for name, (run, count) in sides.items():
-        bench.progress(f"warming up {name}")
-        run(bench.size(count) // 4)  # opens the connections and prepares their statements
-    return bench.interleave(sides, lambda side: side[0](bench.size(side[1])))
+    """Measure each side, which is a function that runs tasks, and their number in a slice."""
+    slices = {name: partial(run, count) for name, (run, count) in sides.items()}
+    return bench.interleave(slices, share=share)
+
+
+def build_rows(title: str, samples: Mapping[str, list[Sample]]) -> Iterator[Row]:
+    """Yield a row that compares the side ``Landed`` with each other side."""
+    for name, other in samples.items():
+        if name != "Landed":
+            yield Row(title, samples["Landed"], name, other)
 
 
 def group_figures(rounds: list[dict[str, Sample]]) -> Figures:
-    """Return the samples of each figure. A side that was skipped has none."""
+    """Return the samples of each figure."""
     figures = defaultdict(list)
     for samples in rounds:
         for name, sample in samples.items():
@@ -72,51 +79,63 @@ def group_figures(rounds: list[dict[str, Sample]]) -> Figures:
 # --- With default pools
 
 
-def drain_services(bench: Bench, kind: str, sides: dict[str, tuple[Setup, int]]) -> list[Figures]:
-    """Return the figures of each side, which is a setup and a number of tasks."""
+def drain_services(
+    bench: Bench, kind: str, sides: dict[str, tuple[Setup, int]], *, share: float = 1
+) -> dict[str, list[Sample]]:
+    """Return the samples of each side, which is a setup and a number of tasks. A skipped side has none."""
     runs = {}
-    for name, (setup, count) in sides.items():
-        if setup.is_available:
-            bench.progress(f"starting {name}")
-            service = Service(bench, setup, latency_s=LATENCY_S)
-            runs[name] = partial(service.drain, kind, count)
-    rounds = bench.interleave(runs, lambda run: run())
-    return [group_figures(rounds.get(name, [])) for name in sides]
+    with bench.cleanup:
+        for name, (setup, count) in sides.items():
+            if setup.is_available:
+                bench.progress(f"starting {name}")
+                workers = Service(bench, setup, latency_s=LATENCY_S).start_workers()
+                runs[name] = partial(workers.drain, kind=kind), count
+        samples = compare(bench, runs, share=share)
+    return {name: samples.get(name, []) for name in sides}
+
+
+def count_resources(bench: Bench, kind: str, count: int, *setups: Setup) -> list[Figures]:
+    """Return the logins, connections and memory of each setup's worker. They need only one round."""
+    return [
+        Service(bench, setup, latency_s=LATENCY_S).count_resources(kind, count)
+        if setup.is_available
+        else defaultdict(list)
+        for setup in setups
+    ]
 
 
 @scenario
 def sync_jobs(bench: Bench) -> Iterator[Row]:
     """Synchronous jobs that each insert a row with SQLAlchemy."""
-    count = bench.size(1500)
     sides = {
-        "Celery": (services.CELERY, 2 * count),
-        "Landed": (services.LANDED, count),
-        "procrastinate": (services.PROCRASTINATE, count),
+        "Landed": (services.LANDED, 250),
+        "Celery": (services.CELERY, 250),
+        "procrastinate": (services.PROCRASTINATE, 100),
     }
-    celery, own, procrastinate = drain_services(bench, "job", sides)
-    yield Row("`def` jobs", own["rate"], "Celery", celery["rate"])
-    yield Row("`def` jobs", own["rate"], "procrastinate", procrastinate["rate"])
+    yield from build_rows("`def` jobs", drain_services(bench, "job", sides))
+    count = bench.size(1500)
+    own, other = count_resources(bench, "job", count, services.LANDED, services.PROCRASTINATE)
     title = f"Logins for {count:,} `def` jobs"
-    yield Row(title, own["logins"], "procrastinate", procrastinate["logins"], unit="logins")
-    title = "An idle worker's memory"
-    yield Row(title, own["memory"], "procrastinate", procrastinate["memory"], unit="MB")
+    yield Row(title, own["logins"], "procrastinate", other["logins"], unit="logins")
+    yield Row("An idle worker's memory", own["memory"], "procrastinate", other["memory"], unit="MB")
 
 
 @scenario
 def django_jobs(bench: Bench) -> Iterator[Row]:
     """Jobs that each insert a row with Django's ORM."""
     sides = {
-        "Landed in batches": (services.DJANGO_LANDED.using(BENCH_BATCHES="1"), bench.size(8000)),
-        "Celery": (services.DJANGO_CELERY, bench.size(3000)),
-        "Landed": (services.DJANGO_LANDED, bench.size(1500)),
-        "django-tasks": (services.DJANGO_TASKS, bench.size(600)),
+        "Landed": (services.DJANGO_LANDED, 250),
+        "Landed in batches": (services.DJANGO_LANDED.using(BENCH_BATCHES="1"), 1000),
+        "Celery": (services.DJANGO_CELERY, 250),
+        "django-tasks": (services.DJANGO_TASKS, 80),
     }
-    batches, celery, own, django_tasks = drain_services(bench, "job", sides)
-    yield Row("Django jobs", own["rate"], "Celery", celery["rate"])
-    yield Row("Django jobs", own["rate"], "django-tasks", django_tasks["rate"])
-    yield Row("Django jobs with `batch=50`", batches["rate"], "Celery", celery["rate"])
+    samples = drain_services(bench, "job", sides)
+    batches = samples.pop("Landed in batches")
+    yield from build_rows("Django jobs", samples)
+    yield Row("Django jobs with `batch=50`", batches, "Celery", samples["Celery"])
+    own, other = count_resources(bench, "job", 300, services.DJANGO_LANDED, services.DJANGO_TASKS)
     title = "An idle Django worker's memory"
-    yield Row(title, own["memory"], "django-tasks", django_tasks["memory"], unit="MB")
+    yield Row(title, own["memory"], "django-tasks", other["memory"], unit="MB")
 
 
 @scenario
@@ -124,76 +143,68 @@ def django_task_backends(bench: Bench) -> Iterator[Row]:
     """The same @task on Landed's backend and on django-tasks' database backend, without logs."""
     backend = services.DJANGO_BACKEND.using("--log-format none")
     sides = {
-        "Landed": (backend, bench.size(1000)),
-        "Landed with atomic": (backend.using(BENCH_ATOMIC="1"), bench.size(1500)),
-        "django-tasks": (services.DJANGO_TASKS.using("--verbosity 0"), bench.size(1000)),
+        "Landed": (backend, 100),
+        "Landed with atomic": (backend.using(BENCH_ATOMIC="1"), 200),
+        "django-tasks": (services.DJANGO_TASKS.using("--verbosity 0"), 80),
     }
-    own, atomic, other = drain_services(bench, "job", sides)
+    own, atomic, other = drain_services(bench, "job", sides).values()
     title = "The same `@task`, one process each"
-    yield Row(title, own["rate"], "django-tasks", other["rate"])
-    yield Row(f"{title}, with `atomic`", atomic["rate"], "django-tasks", other["rate"])
+    yield Row(title, own, "django-tasks", other)
+    yield Row(f"{title}, with `atomic`", atomic, "django-tasks", other)
 
 
 @scenario
 def equal_jobs(bench: Bench) -> Iterator[Row]:
     """The same jobs with equal processes and no logs, also beside jobs that commit a key."""
 
-    def measure(title: str, own: Setup, other: Setup, count: int) -> Iterator[Row]:
-        setups = {
-            "Landed": own.using("--log-format none"),
-            other.library: other,
-            f"{other.library} with a key": other.using(BENCH_KEYS="1"),
+    def measure(title: str, own: Setup, other: Setup, other_count: int) -> Iterator[Row]:
+        sides = {
+            "Landed": (own.using("--log-format none"), 300),
+            other.library: (other, other_count),
+            f"{other.library} with a key": (other.using(BENCH_KEYS="1"), other_count),
         }
-        sides = {name: (setup, count) for name, setup in setups.items()}
-        figures = dict(zip(sides, drain_services(bench, "job", sides), strict=True))
-        own_rates = figures.pop("Landed")["rate"]
-        for name, other_figures in figures.items():
-            yield Row(title, own_rates, name, other_figures["rate"])
+        if is_headline := any(title == headline for _, headline, _ in SUMMARY):
+            sides[CONTROL] = sides["Landed"]
+        share = HEADLINE if is_headline else 1
+        return build_rows(title, drain_services(bench, "job", sides, share=share))
 
     for kind, own, celery in (
         ("`def`", services.LANDED, services.CELERY),
         ("Django", services.DJANGO_LANDED, services.DJANGO_CELERY),
     ):
         title = f"{kind} jobs, two processes each"
-        # Also in a quick run, the backlog must outlast the start of the second process.
-        yield from measure(title, own.using("--processes 2"), celery.using("--concurrency 2"), 4000)
+        yield from measure(title, own.using("--processes 2"), celery.using("--concurrency 2"), 200)
     procrastinate = services.PROCRASTINATE.using(PROCRASTINATE_LOG_LEVEL="warning")
-    yield from measure(
-        "`def` jobs, one process each", services.LANDED, procrastinate, bench.size(1500)
-    )
+    yield from measure("`def` jobs, one process each", services.LANDED, procrastinate, 100)
     django_tasks = services.DJANGO_TASKS.using("--verbosity 0")
-    yield from measure(
-        "Django jobs, one process each", services.DJANGO_LANDED, django_tasks, bench.size(1000)
-    )
+    yield from measure("Django jobs, one process each", services.DJANGO_LANDED, django_tasks, 60)
 
 
 @scenario
 def slow_effects(bench: Bench) -> Iterator[Row]:
     """Effects at a provider that takes 300 ms."""
 
-    def measure(at_once: int, count: int, *setups: Setup) -> list[Figures]:
-        celery = services.CELERY.using(f"--pool threads --concurrency {at_once}")
-        names = ("Celery", "Landed", "Landed with async calls")
-        sides = {
-            f"{name}, {at_once} at once": (setup, max(bench.size(count), 3 * at_once))
-            for name, setup in zip(names, (celery, *setups), strict=False)
-        }
-        return drain_services(bench, "effect", sides)
+    def celery_with(threads: int) -> Setup:
+        return services.CELERY.using(f"--pool threads --concurrency {threads}")
 
-    celery, own = measure(8, 80, services.LANDED)
+    # A slice needs several waves of calls. It is therefore long, and there are fewer rounds.
+    sides = {"Landed": (services.LANDED, 32), "Celery with 8 threads": (celery_with(8), 32)}
     title = "`def` effects that take 300 ms, 8 at once (the default)"
-    yield Row(title, own["rate"], "Celery with 8 threads", celery["rate"])
+    yield from build_rows(title, drain_services(bench, "effect", sides, share=0.5))
 
-    setup = services.LANDED.using(BENCH_CONCURRENCY="200")
-    celery, own, own_async = measure(200, 2000, setup, setup.using(BENCH_ASYNC_CALLS="1"))
-    against = "Celery with 200 threads"
-    yield Row("`def` effects that take 300 ms, 200 at once", own["rate"], against, celery["rate"])
-    title = "Async effects that take 300 ms, 200 at once"
-    yield Row(title, own_async["rate"], against, celery["rate"])
+    setup, against = services.LANDED.using(BENCH_CONCURRENCY="200"), "Celery with 200 threads"
+    sides = {
+        "Landed": (setup, 800),
+        "Landed with async calls": (setup.using(BENCH_ASYNC_CALLS="1"), 800),
+        against: (celery_with(200), 800),
+    }
+    own, own_async, celery = drain_services(bench, "effect", sides, share=0.3).values()
+    yield Row("`def` effects that take 300 ms, 200 at once", own, against, celery)
+    yield Row("Async effects that take 300 ms, 200 at once", own_async, against, celery)
 
-    celery, own = measure(50, 400, services.LANDED.using(BENCH_CONCURRENCY="50"))
-    title = f"Connections for {max(bench.size(400), 150)} effects, 50 at once"
-    against = "Celery with 50 threads"
+    setup = services.LANDED.using(BENCH_CONCURRENCY="50")
+    own, celery = count_resources(bench, "effect", 400, setup, celery_with(50))
+    title, against = "Connections for 400 effects, 50 at once", "Celery with 50 threads"
     yield Row(title, own["connections"], against, celery["connections"], unit="connections")
 
 
@@ -204,7 +215,7 @@ def intake(bench: Bench) -> Iterator[Row]:
     factories = {"Landed": "intake_with_landed", "hand-written": "hand_written_intake"}
     for library, factory in factories.items():
         server = bench.deploy(library, BENCH_POOL="default").start_server(f"checkout:{factory}")
-        sides[library] = partial(send_webhooks, server), 3000
+        sides[library] = partial(send_webhooks, server), 320
     own, by_hand = map(group_figures, compare(bench, sides).values())
     yield Row("Webhook intake, 32 senders", own["rate"], "hand-written", by_hand["rate"])
     yield Row("Webhook intake, p99", own["p99"], "hand-written", by_hand["p99"], unit="ms")
@@ -233,7 +244,7 @@ def aggregates(bench: Bench) -> Iterator[Row]:
 
     def measure(callers: int, *names: str) -> list[list[Sample]]:
         apps = {name: bench.deploy(name).start_app(f"cards:{name}Cards") for name in names}
-        sides = {name: (partial(run_commands, app, callers), 2000) for name, app in apps.items()}
+        sides = {name: (partial(run_commands, app, callers), 200) for name, app in apps.items()}
         return list(compare(bench, sides).values())
 
     own, other = measure(1, "Landed", "Eventsourcing")
@@ -261,85 +272,91 @@ def long_task(bench: Bench) -> Iterator[Row]:
 # --- Async functions, with pools that keep 15 connections
 
 
-def start_queue(bench: Bench, library: str, name: str, **environment: str) -> App:
-    """Start a class of ``apps.queues`` on a new database, without a worker."""
+def deploy_queue(bench: Bench, library: str, name: str, **environment: str) -> App:
+    """Start a class of ``apps.queues`` on a new database, as a producer that is not measured."""
     bench.progress(f"starting {name}")
     deployment = bench.deploy(library, **environment)
     if name.endswith("Calls"):
         deployment.start_provider()
-    return deployment.start_app(f"queues:{name}")
+    return deployment.start_app(f"queues:{name}", is_measured=False)
 
 
-def drain(app: App, count: int) -> Sample:
-    """Run waiting tasks. The time counts from the first start to the last stored completion."""
-    deployment, keys = app.deployment, app.enqueue(count)
-    app.call("prepare")
-    with deployment.meter(count) as meter:
-        app.call("start")
-        deployment.wait_until_finished("end", keys)
-        meter.ended = time.monotonic()
-        meter.started = min(deployment.wait_for("start", keys))
-    app.call("stop")
-    return meter.sample()
+def start_queue_worker(producer: App, name: str) -> App:
+    worker = producer.deployment.start_app(f"queues:{name}")
+    worker.call("prepare")
+    worker.call("start")
+    worker.deployment.wait_until_finished("end", producer.enqueue(20))
+    return worker
 
 
-def drain_queues(bench: Bench, *sides: tuple[str, str, int]) -> list[list[Sample]]:
+def start_queue(bench: Bench, library: str, name: str, **environment: str) -> Workers:
+    """Start a producer and a worker of a class of ``apps.queues``."""
+    producer = deploy_queue(bench, library, name, **environment)
+    return Workers(bench, producer, [start_queue_worker(producer, name).process.pid])
+
+
+def drain_queues(
+    bench: Bench, sides: Mapping[str, tuple[str, str, int]], *, share: float = 1
+) -> dict[str, list[Sample]]:
     """Return the samples of each side, which is a library, a class and a number of tasks."""
-    runs = {
-        name: (partial(drain, start_queue(bench, library, name)), count)
-        for library, name, count in sides
-    }
-    return list(compare(bench, runs).values())
+    with bench.cleanup:
+        runs = {
+            side: (start_queue(bench, library, name).drain, count)
+            for side, (library, name, count) in sides.items()
+        }
+        return compare(bench, runs, share=share)
 
 
 @scenario
 def jobs(bench: Bench) -> Iterator[Row]:
     """Async jobs that each insert a row."""
-    loop, statement, pgqueuer, keyed, single, procrastinate, dbos = drain_queues(
-        bench,
-        ("Landed", "LandedBatchLoop", 4000),
-        ("Landed", "LandedBatchStatement", 8000),
-        ("pgqueuer", "PgqueuerJobs", 4000),
-        ("pgqueuer", "PgqueuerKeyedJobs", 3000),
-        ("Landed", "LandedJobs", 1500),
-        ("procrastinate", "ProcrastinateJobs", 600),
-        ("DBOS", "DbosJobs", 300),
-    )
-    title = "Async jobs with `batch=50`, as a loop"
-    yield Row(title, loop, "pgqueuer", pgqueuer)
-    yield Row("Async jobs with `batch=50`, as one statement", statement, "pgqueuer", pgqueuer)
-    yield Row("Async jobs without `batch=`", single, "pgqueuer", pgqueuer)
-    yield Row("Async jobs without `batch=`", single, "pgqueuer with a key", keyed)
-    yield Row("Async jobs without `batch=`", single, "procrastinate", procrastinate)
-    yield Row("Async jobs without `batch=`", single, "DBOS", dbos)
+    own, pgqueuer = ("Landed", "LandedJobs", 150), ("pgqueuer", "PgqueuerJobs", 300)
+    title = "Async jobs without `batch=`"
+    sides = {"Landed": own, "pgqueuer": pgqueuer, CONTROL: own}
+    yield from build_rows(title, drain_queues(bench, sides, share=HEADLINE))
+    sides = {
+        "Landed": own,
+        "pgqueuer with a key": ("pgqueuer", "PgqueuerKeyedJobs", 250),
+        "procrastinate": ("procrastinate", "ProcrastinateJobs", 80),
+        "DBOS": ("DBOS", "DbosJobs", 50),
+    }
+    yield from build_rows(title, drain_queues(bench, sides))
+    sides = {
+        "a loop": ("Landed", "LandedBatchLoop", 1000),
+        "one statement": ("Landed", "LandedBatchStatement", 1500),
+        "pgqueuer": pgqueuer,
+    }
+    samples = drain_queues(bench, sides)
+    other = samples.pop("pgqueuer")
+    for form, batches in samples.items():
+        yield Row(f"Async jobs with `batch=50`, as {form}", batches, "pgqueuer", other)
 
 
 @scenario
 def async_pools(bench: Bench) -> Iterator[Row]:
     """Async jobs with SQLAlchemy's default pool, and with one connection for each slot."""
-
-    def run_bursts(app: App, count: int) -> dict[str, Sample]:
-        deployment = app.deployment
-        logins_before = deployment.count_logins()
-        with app.working(), deployment.meter(count) as meter:
-            for _ in range(count // 10):
-                deployment.wait_until_finished("end", app.enqueue(10))
-        return {"rate": meter.sample(), "logins": Sample(deployment.count_logins() - logins_before)}
-
-    apps = {
-        f"the {pool} pool": bench.deploy("Landed", BENCH_POOL=pool).start_app("queues:LandedJobs")
+    pools = {
+        f"the {pool} pool": start_queue(bench, "Landed", "LandedJobs", BENCH_POOL=pool)
         for pool in ("default", "fitted")
     }
     against = "Landed with `pool_size=8`"
-    sides = {name: (partial(drain, app), 1500) for name, app in apps.items()}
+    sides = {name: (workers.drain, 150) for name, workers in pools.items()}
     default, fitted = compare(bench, sides).values()
     yield Row("Async jobs with the default pool, from a backlog", default, against, fitted)
-    sides = {name: (partial(run_bursts, app), 400) for name, app in apps.items()}
+    sides = {name: (partial(run_bursts, workers), 100) for name, workers in pools.items()}
     default, fitted = map(group_figures, compare(bench, sides).values())
     title = "Async jobs with the default pool, in bursts of 10"
     yield Row(title, default["rate"], against, fitted["rate"])
-    title = f"Logins for {bench.size(400)} async jobs in those bursts"
-    yield Row(title, default["logins"], against, fitted["logins"], unit="logins")
+
+
+def run_bursts(workers: Workers, count: int) -> dict[str, Sample]:
+    """Enqueue ten jobs at a time, each time after the previous ones have finished."""
+    deployment = workers.producer.deployment
+    logins_before = deployment.count_logins()
+    with deployment.meter(count) as meter, workers.resumed():
+        for _ in range(count // 10):
+            deployment.wait_until_finished("end", workers.producer.enqueue(10))
+    return {"rate": meter.sample(), "logins": Sample(deployment.count_logins() - logins_before)}
 
 
 @scenario
@@ -359,12 +376,13 @@ def messages(bench: Bench) -> Iterator[Row]:
         return partial(relay, broker, name, app), count
 
     sides = [
-        ("Landed", "LandedBatches", 2500),
-        ("hand-written", "HandWritten", 2500),
-        ("hand-written", "HandWrittenBatches", 2500),
-        ("Landed", "LandedSingle", 800),
+        ("Landed", "LandedBatches", 600),
+        ("hand-written", "HandWritten", 600),
+        ("hand-written", "HandWrittenBatches", 600),
+        ("Landed", "LandedSingle", 300),
     ]
-    samples = compare(bench, {side[1]: start(*side) for side in sides})
+    # Each slice starts a worker, because a suspended one would miss its broker's timeouts.
+    samples = compare(bench, {side[1]: start(*side) for side in sides}, share=0.5)
     batches, by_hand, batches_by_hand, single = samples.values()
     title, each = "Broker messages with `batch=50`", "hand-written, one transaction each"
     yield Row(title, batches, each, by_hand)
@@ -394,43 +412,45 @@ def relay(broker: Broker, subject: str, app: App, count: int) -> Sample:
 @scenario
 def effects(bench: Bench) -> Iterator[Row]:
     """Async effects at a provider that responds at once."""
-    aiohttp, pgqueuer, pgqueuer_aiohttp, httpx = drain_queues(
-        bench,
-        ("Landed", "LandedAiohttpCalls", 1500),
-        ("pgqueuer", "PgqueuerCalls", 1500),
-        ("pgqueuer", "PgqueuerAiohttpCalls", 3000),
-        ("Landed", "LandedCalls", 800),
-    )
-    title = "Instant effects with aiohttp, 32 at once"
-    yield Row(title, aiohttp, "pgqueuer with aiohttp, 32 at once", pgqueuer_aiohttp)
-    title = "Instant effects with httpx, 8 at once"
-    yield Row(title, httpx, "pgqueuer with httpx, 8 at once", pgqueuer)
+    sides = {
+        "Landed": ("Landed", "LandedAiohttpCalls", 250),
+        "pgqueuer with aiohttp, 32 at once": ("pgqueuer", "PgqueuerAiohttpCalls", 600),
+    }
+    yield from build_rows("Instant effects with aiohttp, 32 at once", drain_queues(bench, sides))
+    sides = {
+        "Landed": ("Landed", "LandedCalls", 120),
+        "pgqueuer with httpx, 8 at once": ("pgqueuer", "PgqueuerCalls", 250),
+    }
+    yield from build_rows("Instant effects with httpx, 8 at once", drain_queues(bench, sides))
 
 
 @scenario
 def checkouts(bench: Bench) -> Iterator[Row]:
     """Checkouts, from the webhook to the email, on a backlog and one at a time."""
-    bound = "the same commits (lower bound)"
-    servers = {}
-    for name, library, factory in (
-        ("Landed", "Landed", "checkout:with_landed"),
-        ("hand-written", "hand-written", "checkout:hand_written"),
-        (bound, "hand-written", "queued_checkout:queued"),
-    ):
-        deployment = bench.deploy(library)
-        if name == bound:
-            deployment.db.execute((HERE / "apps/queued_checkout.sql").read_bytes())
-        deployment.start_provider()
-        servers[name] = deployment.start_server(factory)
-    for title, run, count in (
-        ("Checkouts, from the webhook to the email", check_out, 300),
-        ("Checkouts, one at a time", check_out_singly, 50),
-    ):
-        sides = {name: (partial(run, server), count) for name, server in servers.items()}
-        samples = compare(bench, sides)
-        own = samples.pop("Landed")
-        for name, other in samples.items():
-            yield Row(title, own, name, other)
+    servers = {
+        "Landed": start_checkouts(bench),
+        "hand-written": start_checkouts(bench, "hand-written", "checkout:hand_written"),
+        "the same commits (lower bound)": start_checkouts(
+            bench, "hand-written", "queued_checkout:queued"
+        ),
+        CONTROL: start_checkouts(bench),
+    }
+    sides = {name: (partial(check_out, server), 32) for name, server in servers.items()}
+    title = "Checkouts, from the webhook to the email"
+    yield from build_rows(title, compare(bench, sides, share=HEADLINE))
+    del servers[CONTROL]
+    sides = {name: (partial(check_out_singly, server), 5) for name, server in servers.items()}
+    yield from build_rows("Checkouts, one at a time", compare(bench, sides))
+
+
+def start_checkouts(
+    bench: Bench, library: str = "Landed", factory: str = "checkout:with_landed", **environment: str
+) -> Server:
+    deployment = bench.deploy(library, **environment)
+    if factory.startswith("queued"):
+        deployment.db.execute((HERE / "apps/queued_checkout.sql").read_bytes())
+    deployment.start_provider()
+    return deployment.start_server(factory)
 
 
 def insert_orders(deployment: Deployment, count: int) -> range:
@@ -470,17 +490,20 @@ def check_out_singly(server: Server, count: int) -> Sample:
 @scenario
 def requests(bench: Bench) -> Iterator[Row]:
     """Requests to an idempotent route, with landed.run and with @landed.once."""
-    libraries = {"with_run": "Landed", "hand_written": "hand-written", "with_once": "Landed"}
-    sides = {
-        factory: (
-            partial(place_orders, bench.deploy(library).start_server(f"orders:{factory}")),
-            1000,
-        )
-        for factory, library in libraries.items()
+    factories = {
+        "Landed": "with_run",
+        "hand-written": "hand_written",
+        "Landed with once": "with_once",
+        CONTROL: "with_run",
     }
-    run, by_hand, once = compare(bench, sides).values()
-    yield Row("Requests with `landed.run`", run, "hand-written", by_hand)
-    yield Row("Requests with `@landed.once`", once, "hand-written", by_hand)
+    sides = {
+        name: (partial(place_orders, bench.deploy(name).start_server(f"orders:{factory}")), 96)
+        for name, factory in factories.items()
+    }
+    samples = compare(bench, sides, share=HEADLINE)
+    once = samples.pop("Landed with once")
+    yield from build_rows("Requests with `landed.run`", samples)
+    yield Row("Requests with `@landed.once`", once, "hand-written", samples["hand-written"])
 
 
 def place_orders(server: Server, count: int) -> Sample:
@@ -497,22 +520,19 @@ def place_orders(server: Server, count: int) -> Sample:
 @scenario
 def latency(bench: Bench) -> Iterator[Row]:
     """The delay from a commit to the start of its job in another process."""
-    with ExitStack() as workers:
-        sides = {}
-        for library, name in (("Landed", "LandedJobs"), ("pgqueuer", "PgqueuerJobs")):
-            worker = start_queue(bench, library, name)
-            producer = worker.deployment.start_app(f"queues:{name}")
-            workers.enter_context(worker.working())
-            worker.deployment.wait_for("end", producer.enqueue(20))
-            sides[library] = partial(start_delay, producer), 25
-        own, pgqueuer = compare(bench, sides).values()
+    sides = {}
+    for library, name in (("Landed", "LandedJobs"), ("pgqueuer", "PgqueuerJobs")):
+        producer = deploy_queue(bench, library, name)
+        start_queue_worker(producer, name)
+        sides[library] = partial(start_delay, producer), 3
+    own, pgqueuer = compare(bench, sides).values()
     yield Row("Start delay of a lone job", own, "pgqueuer", pgqueuer, unit="ms")
 
 
 def start_delay(app: App, count: int) -> Sample:
     """Return the median milliseconds from a job's commit to its start."""
     keys: list[int] = []
-    for _ in range(max(count, 1)):
+    for _ in range(count):
         time.sleep(random.uniform(0.1, 0.3))  # out of step with any poll interval
         keys += app.enqueue(1)
     started, committed = (app.deployment.wait_for(event, keys) for event in ("start", "enqueued"))
@@ -526,8 +546,8 @@ def growth(bench: Bench) -> Iterator[Row]:
     """Jobs in batches beside 1,000,000 finished and 200,000 waiting jobs."""
     finished, waiting = bench.size(1_000_000), bench.size(200_000)
     sides = {
-        "large": (partial(work_for, start_with_jobs(bench, finished, waiting)), 4000),
-        "small": (partial(work_for, start_with_jobs(bench, 0, 0)), 4000),
+        "large": (partial(work_for, start_with_jobs(bench, finished, waiting)), 2000),
+        "small": (partial(work_for, start_with_jobs(bench, 0, 0)), 2000),
     }
     large, small = compare(bench, sides).values()
     title = f"Async jobs with `batch=50`, beside {finished:,} finished and {waiting:,} waiting"
@@ -536,14 +556,15 @@ def growth(bench: Bench) -> Iterator[Row]:
 
 def start_with_jobs(bench: Bench, finished: int, waiting: int) -> App:
     """Start Landed on filled tables. The planner's statistics predate the waiting jobs."""
-    app = start_queue(bench, "Landed", "LandedBatchLoop")
+    app = bench.deploy("Landed").start_app("queues:LandedBatchLoop")
     bench.progress(f"inserting {finished + waiting:,} jobs")
     db = app.deployment.db
     # Autovacuum would refresh the statistics, and use CPU, at an arbitrary moment.
     for (table,) in db.execute("SELECT relid::regclass::text FROM pg_stat_user_tables").fetchall():
         db.execute(f"ALTER TABLE {table} SET (autovacuum_enabled = off)".encode())
     app.call("enqueue", first=FINISHED_KEY, count=1)
-    drain(app, 20)
+    with app.working():
+        app.deployment.wait_until_finished("end", app.enqueue(20))
     copy_job(db, "landed_finished_tasks", FINISHED_KEY, finished)
     db.execute("VACUUM ANALYZE")
     app.call("enqueue", first=WAITING_KEY, count=1)
@@ -567,36 +588,52 @@ def work_for(app: App, count: int) -> Sample:
 # --- Beside the previous release, because a noisy peer can look like a slowdown of Landed
 
 
+Run = Callable[[int], Sample]
+"""Runs this many tasks, and measures them."""
+
+
+def start_jobs(setup: Setup, bench: Bench, **environment: str) -> Run:
+    return partial(Service(bench, setup.using(**environment)).start_workers().drain, kind="job")
+
+
+def start_tasks(name: str, bench: Bench, **environment: str) -> Run:
+    return start_queue(bench, "Landed", name, **environment).drain
+
+
+def start_requests(bench: Bench, **environment: str) -> Run:
+    server = bench.deploy("Landed", **environment).start_server("orders:with_run")
+    return partial(place_orders, server)
+
+
+def start_intake(bench: Bench, **environment: str) -> Run:
+    deployment = bench.deploy("Landed", BENCH_POOL="default", **environment)
+    server = deployment.start_server("checkout:intake_with_landed")
+    return lambda count: send_webhooks(server, count)["rate"]
+
+
+WORKLOADS: Final[dict[str, tuple[Callable[..., Run], int]]] = {
+    "`def` jobs": (partial(start_jobs, services.LANDED), 250),
+    "Django jobs": (partial(start_jobs, services.DJANGO_LANDED), 250),
+    "Async jobs without `batch=`": (partial(start_tasks, "LandedJobs"), 150),
+    "Instant effects with aiohttp, 32 at once": (partial(start_tasks, "LandedAiohttpCalls"), 200),
+    "Requests with `landed.run`": (start_requests, 96),
+    "Webhook intake, 32 senders": (start_intake, 256),
+    "Checkouts, from the webhook to the email": (
+        lambda bench, **environment: partial(check_out, start_checkouts(bench, **environment)),
+        32,
+    ),
+}
+"""What two versions of Landed are compared on: a function that deploys one, and a slice's tasks."""
+
+
 @scenario
 def previous_release(bench: Bench) -> Iterator[Row]:
-    """Jobs, effects, requests and webhooks beside the previous release of Landed."""
-    against = f"Landed {PREVIOUS_VERSION}"
-    releases = {"this release": {}, against: bench.check_out(PREVIOUS_COMMIT)}
-
-    def measure(title: str, count: int, start: Callable[..., Callable[[int], Sample]]) -> Row:
+    """Jobs, effects, requests, webhooks and checkouts beside the previous release of Landed."""
+    releases = {"Landed": {}, f"Landed {PREVIOUS_VERSION}": bench.check_out(PREVIOUS_COMMIT)}
+    for title, (start, count) in WORKLOADS.items():
         with bench.cleanup:
-            sides = {name: (start(**environment), count) for name, environment in releases.items()}
-            own, previous = compare(bench, sides).values()
-        return Row(title, own, against, previous)
-
-    def start_def_jobs(**environment: str) -> Callable[[int], Sample]:
-        service = Service(bench, services.LANDED.using(**environment))
-        return lambda count: service.drain("job", max(count, 150))["rate"]
-
-    def start_tasks(name: str, **environment: str) -> Callable[[int], Sample]:
-        return partial(drain, start_queue(bench, "Landed", name, **environment))
-
-    def start_requests(**environment: str) -> Callable[[int], Sample]:
-        deployment = bench.deploy("Landed", **environment)
-        return partial(place_orders, deployment.start_server("orders:with_run"))
-
-    def start_intake(**environment: str) -> Callable[[int], Sample]:
-        deployment = bench.deploy("Landed", BENCH_POOL="default", **environment)
-        server = deployment.start_server("checkout:intake_with_landed")
-        return lambda count: send_webhooks(server, count)["rate"]
-
-    yield measure("`def` jobs", 1500, start_def_jobs)
-    yield measure("Async jobs without `batch=`", 1500, partial(start_tasks, "LandedJobs"))
-    yield measure("Instant effects with httpx, 8 at once", 500, partial(start_tasks, "LandedCalls"))
-    yield measure("Requests with `landed.run`", 700, start_requests)
-    yield measure("Webhook intake, 32 senders", 1500, start_intake)
+            sides = {
+                name: (start(bench, **variables), count) for name, variables in releases.items()
+            }
+            samples = compare(bench, sides, share=1.5)
+        yield from build_rows(title, samples)

@@ -9,10 +9,12 @@ import shutil
 from collections.abc import Iterator, Mapping
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field
+from functools import partial
 
-from benchmarks.harness import Bench, Meter, wait_until
+from benchmarks.harness import Bench, Meter, Workers, wait_until
 from benchmarks.report import Sample
 
+ARRIVALS_PER_S = 50
 APPS = "benchmarks.apps.services"
 DJANGO = f"{APPS}.django_shop"
 
@@ -58,6 +60,7 @@ class Service:
     """A setup on a new database, with a provider that responds after ``latency_s``."""
 
     def __init__(self, bench: Bench, setup: Setup, *, latency_s: float = 0) -> None:
+        self._bench = bench
         self.deployment = bench.deploy(setup.library, **setup.environment)
         self._command = setup.worker.split()
         if setup.library == "Celery":
@@ -66,27 +69,41 @@ class Service:
         target = f"{setup.producer.removeprefix('benchmarks.apps.')}:Producer"
         self.producer = self.deployment.start_app(target, is_measured=False)
 
-    def drain(self, kind: str, count: int) -> dict[str, Sample]:
-        """Let a new worker run a backlog. The rate and the CPU time leave out its start and the first tenth."""
+    def start_workers(self, count: int = 1) -> Workers:
+        """Run the worker's command ``count`` times. For more than one, the library must be Landed."""
+        start = partial(self.deployment.running, self._command)
+        parents = [self._bench.cleanup.enter_context(start()) for _ in range(count)]
+        expected = 2 if "--processes" in self._command else count
+        if expected > 1:
+            wait_until(lambda: self._count_workers() >= expected, "the workers", interval_s=0.1)
+        self.deployment.wait_until_finished("end", self.producer.enqueue(20, kind="job"))
+        children = [child for parent in parents for child in parent.children(recursive=True)]
+        return Workers(self._bench, self.producer, [one.pid for one in (*parents, *children)])
+
+    def count_resources(self, kind: str, count: int) -> dict[str, list[Sample]]:
+        """Let a new worker run a backlog, and return what it has used in its whole life."""
         deployment = self.deployment
         keys = self.producer.enqueue(count, kind=kind)
         logins_before = deployment.count_logins()
-        connections_before = len(deployment.marks("connection"))
         with deployment.running(self._command) as worker:
-            if "--processes" in self._command:  # the second one starts after the first
-                wait_until(lambda: self._count_workers() > 1, "the workers", interval_s=0.1)
-            wait_until(lambda: self._count_ended(keys) >= count / 10, "the first tasks")
-            with deployment.meter(count) as meter:
-                meter.count -= self._count_ended(keys)
-                deployment.wait_until_finished("end", keys)
+            deployment.wait_until_finished("end", keys)
             processes = [worker, *worker.children(recursive=True)]
             memory_mb = sum(process.memory_info().rss for process in processes) / 1e6
         return {
-            "rate": meter.sample(),
-            "logins": Sample(deployment.count_logins() - logins_before),
-            "connections": Sample(len(deployment.marks("connection")) - connections_before),
-            "memory": Sample(memory_mb),
+            "logins": [Sample(deployment.count_logins() - logins_before)],
+            "connections": [Sample(len(deployment.marks("connection")))],
+            "memory": [Sample(memory_mb)],
         }
+
+    def run_arrivals(self, kind: str, count: int) -> Meter:
+        """Measure running workers while tasks arrive steadily, each in a transaction of its own."""
+        keys = self.deployment.new_keys(count)
+        with self.deployment.meter(count) as meter:
+            self.producer.call(
+                "enqueue_steadily", first=keys[0], count=count, kind=kind, per_s=ARRIVALS_PER_S
+            )
+            self.deployment.wait_until_finished("end", keys)
+        return meter
 
     @contextmanager
     def running_landed_workers(self, count: int, **environment: str) -> Iterator[None]:
@@ -131,4 +148,4 @@ def measure_beside_long_job(bench: Bench, long_job: str | None, earlier: int) ->
             for _ in range(10):
                 service.run_backlog("job", earlier // 10)
         service.deployment.db.execute("VACUUM ANALYZE")  # or autovacuum would, during a round
-        return [service.run_backlog("job", bench.size(1500)) for _ in range(bench.rounds)]
+        return [service.run_backlog("job", bench.size(1500)) for _ in range(3)]

@@ -21,7 +21,6 @@ from benchmarks.services import LANDED, Service, measure_beside_long_job
 PAGE = HERE.parent / "docs/operations/sizing.md"
 WORKERS = (1, 4, 12)
 KINDS = {"job": "A job", "webhook": "A webhook of 2 kB", "effect": "An effect"}
-ARRIVALS_PER_S = 50
 STORED_BYTES = """
     SELECT sum(pg_total_relation_size(relid))::bigint FROM pg_stat_user_tables WHERE schemaname = 'landed'
 """
@@ -83,20 +82,10 @@ def measure_costs(bench: Bench) -> tuple[str, str]:
 def measure_arrivals(bench: Bench, service: Service, kind: str) -> tuple[float, float]:
     """Return PostgreSQL's CPU milliseconds and the stored bytes for each task of steady traffic."""
     deployment = service.deployment
-
-    def run(count: int) -> float:
-        keys = deployment.new_keys(count)
-        with deployment.meter(count) as meter:
-            service.producer.call(
-                "enqueue_steadily", first=keys[0], count=count, kind=kind, per_s=ARRIVALS_PER_S
-            )
-            deployment.wait_until_finished("end", keys)
-        return meter.database_cpu_ms
-
     bytes_before = read_stored_bytes(deployment)
     count = bench.size(250)
     # The first round opens the connections and prepares their statements.
-    rounds = [run(count) for _ in range(1 + bench.rounds)]
+    rounds = [service.run_arrivals(kind, count).database_cpu_ms for _ in range(1 + bench.rounds)]
     stored = read_stored_bytes(deployment) - bytes_before
     return median(rounds[1:]), stored / (count * len(rounds))
 

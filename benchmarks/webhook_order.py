@@ -28,11 +28,10 @@ def compare(bench: Bench, count: int) -> None:
         order: bench.deploy("Landed").start_app("webhooks:Webhooks", BENCH_ORDER=order)
         for order in ("default", "None")
     }
-    for app in apps.values():
-        measure(app, count=50, per_object=1)  # opens the connections, and compiles the statements
     print(f"{count:,} events: CPU per event, and events per second")
     for per_object in (1, 2, count):
-        rounds = bench.interleave(apps, partial(measure, count=count, per_object=per_object))
+        run = partial(measure, count=count, per_object=per_object)
+        rounds = bench.interleave({order: partial(run, app) for order, app in apps.items()})
         for phase in ("intake", "draining"):
             line = f"{per_object:>7,} per object  {phase:<8}"
             for order, samples in rounds.items():

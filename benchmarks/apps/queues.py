@@ -228,7 +228,8 @@ class ProcrastinateJobs(PeerJobs):
 
         self.task = task
         await self.app.open_async()
-        await self.app.schema_manager.apply_schema_async()
+        if not await self.app.check_connection_async():  # the producer has created the tables
+            await self.app.schema_manager.apply_schema_async()
 
     async def add(self, keys: range) -> None:
         for key in keys:
