@@ -2,7 +2,7 @@
 
 examples:
   python -m benchmarks.fast_paths                  measure all of them
-  python -m benchmarks.fast_paths hand_over        measure one
+  python -m benchmarks.fast_paths resting          measure one
 
 Landed has no switch for them, so the other side runs on a changed copy of the source.
 A fast path that gains less than a tenth should be deleted.
@@ -101,12 +101,6 @@ FAST_PATHS = {
         "worker/dispatch/dispatcher.py",
         "        if self._is_resting():\n",
         "        if False:\n",
-    ),
-    "hand_over": FastPath(
-        *in_workload("`def` jobs"),
-        "worker/execution/runner.py",
-        "if self._allows_hand_over(task) or await turn.granted:",
-        "if await turn.granted:",
     ),
 }
 
