@@ -18,7 +18,7 @@ import pytest
 from sqlalchemy import text
 from sqlalchemy.orm import Session
 
-from landed import Landed, Tenants
+from landed import Landed, Tenants, current_attempt
 from landed.worker.execution import atomic_caller, slot_threads
 from tests.support.databases import AppDb
 from tests.support.pauses import change
@@ -136,6 +136,25 @@ async def test_the_wait_for_a_slot_does_not_count_toward_the_timeout(app_db, mon
         asyncio.get_running_loop().call_later(2, may_end.set)
         await until(lambda: count_tasks(app_db) == 0)
     assert started == ["slow", "quick"]
+
+
+@pytest.mark.slow
+async def test_each_repeat_after_a_conflict_gets_the_whole_timeout(app_db, monkeypatch):
+    monkeypatch.setattr(atomic_caller, "_GRACE_S", 0)
+    app = create_app(app_db)
+    calls = []
+
+    @app.landed.job(timeout=3.5, backoff=0)
+    def conflict(db: Session, n: int) -> None:
+        calls.append(current_attempt().number)
+        db.execute(text("SELECT pg_sleep(1)"))
+        if len(calls) < 4:
+            db.execute(text("DO $$ BEGIN RAISE serialization_failure; END $$"))
+
+    async with app.started(), app.working(poll_s=0.05):
+        await app.enqueue(conflict, 1)
+        await until(lambda: count_tasks(app_db) == 0)
+    assert calls == [1] * 4
 
 
 @pytest.mark.parametrize("order", ["pause", "stop"])
