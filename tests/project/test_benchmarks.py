@@ -2,7 +2,21 @@
 
 from __future__ import annotations
 
-from benchmarks.report import GENERATED, HERE, PUBLISHED, Results, Row, Sample
+import random
+
+import pytest
+from benchmarks.fast_paths import FAST_PATHS
+from benchmarks.harness import SRC
+from benchmarks.report import (
+    CONTROL,
+    GENERATED,
+    HERE,
+    PUBLISHED,
+    Results,
+    Row,
+    Sample,
+    median_interval,
+)
 
 
 def test_the_benchmark_readmes_table_and_chart_match_the_published_results() -> None:
@@ -29,3 +43,39 @@ def test_a_comparison_whose_other_side_was_skipped_is_named_below_the_table() ->
     )
     assert ("DBOS" in table, "Celery" in table) == (True, False)
     assert skipped.endswith("redis-server):\n  Jobs, beside Celery")
+
+
+@pytest.mark.parametrize("rounds", [6, 20, 60])
+def test_the_interval_contains_the_true_median_in_95_percent_of_runs(rounds: int) -> None:
+    rng = random.Random(rounds)
+    runs = ([rng.lognormvariate(0, 1) for _ in range(rounds)] for _ in range(4000))
+    share = sum(low < 1 < high for low, high in map(median_interval, runs)) / 4000
+    assert 0.945 < share < 0.985  # the ranks are whole numbers, so it is a little above 95 %
+
+
+STEADY, NOISY = [0.97, 1.03] * 10, [0.85, 1.03] * 10
+
+
+@pytest.mark.parametrize(
+    ("rates", "cpu_ms", "other_cpu", "reason"),
+    [
+        (STEADY, STEADY, 0.02, None),
+        (NOISY, STEADY, 0.02, "the control's rate ratio is 0.850 to 1.030"),
+        (STEADY, NOISY, 0.02, "the control's CPU ratio is 0.850 to 1.030"),
+        ([1.2] * 20, STEADY, 0.02, "the control's rate ratio is 1.200 to 1.200"),
+        (STEADY, STEADY, 0.3, "Other processes used up to 30% of the CPU"),
+        (STEADY[:5], STEADY[:5], 0.02, "too few rounds"),
+    ],
+)
+def test_only_an_undisturbed_run_can_be_published(rates, cpu_ms, other_cpu, reason) -> None:
+    own = list(map(Sample, rates, cpu_ms))
+    conditions = Results.load(PUBLISHED).conditions | {"other_cpu": other_cpu}
+    results = Results(conditions, [Row("Jobs", own, CONTROL, [Sample(1, 1)] * len(own))])
+    assert [reason in obstacle for obstacle in results.find_obstacles()] == [True] * bool(reason)
+
+
+@pytest.mark.parametrize("name", FAST_PATHS)
+def test_each_fast_path_can_be_measured_and_names_its_command(name: str) -> None:
+    source = (SRC / "landed" / FAST_PATHS[name].file).read_text("utf-8")
+    assert source.count(FAST_PATHS[name].old) == 1
+    assert f"python -m benchmarks.fast_paths {name}" in source

@@ -36,6 +36,9 @@ class SpareConnections:
 
     A spare returns to the pool when the pool is empty, or after ``_KEEP_S``. Tasks still take and
     return connections through the pool, so its listeners and its reset run as the application expects.
+
+    With the default pool, 100 jobs in bursts of ten need no login instead of 30, and 0.47 (0.46 to 0.48) of the
+    CPU time: ``python -m benchmarks.fast_paths spare_connections``.
     """
 
     def __init__(self) -> None:
