@@ -44,7 +44,10 @@ class SystemClock:
 
 
 def _read_uptime_ms() -> MonotonicMs:
-    """Return a monotonic time that includes the machine's sleep, as ``time.monotonic`` does only on Windows."""
+    """Return a monotonic time that continues while the machine sleeps.
+
+    ``time.monotonic`` does that only on Windows.
+    """
     if sys.platform == "linux":
         uptime_ns = time.clock_gettime_ns(time.CLOCK_BOOTTIME)
     elif sys.platform == "darwin":

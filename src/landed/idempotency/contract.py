@@ -26,7 +26,7 @@ class Capabilities:
     key_retention: timedelta | float
     """How long a retry receives the full stored response, more than 0.
 
-    After that, it is still not executed again.
+    A later retry does not get that response, but the operation is still not executed again.
     """
     success: tuple[int, ...] = (200, 201)
     """The statuses that indicate success. They are sent only after the commit."""

@@ -58,7 +58,8 @@ keys: Final = Table(
     # The columns below, except error_type, are NULL once the outcome is known.
     Column("token", BigInteger),  # identifies the call that may complete the row
     Column("unknown_at", BigInteger),  # from then on, the outcome is unknown
-    Column("is_repeatable", Boolean),  # true if a retry may then run; NULL if an operator decides
+    # After unknown_at, true lets a retry run again, and NULL waits for an operator. It is never false.
+    Column("is_repeatable", Boolean),
     Column("route", Text),
     Column("path", PAYLOAD_TEXT),
     Column("caller", PAYLOAD_TEXT),

@@ -96,7 +96,7 @@ class BrokerAddress:
 
     @classmethod
     def parse(cls, label: str, url: str, options: Mapping[str, Any] | None) -> BrokerAddress:
-        """Parse a Kafka, RabbitMQ or NATS URL into an ``BrokerAddress``.
+        """Parse a Kafka, RabbitMQ or NATS URL into a ``BrokerAddress``.
 
         Raises:
             ConfigurationError: The scheme is not supported, a host is malformed, or the name is missing.

@@ -1,4 +1,4 @@
-"""An empty step, on which the migrations of a project may depend."""
+"""The step to schema version 3, on which the migrations of a project may depend."""
 
 from django.db import migrations
 
@@ -6,7 +6,10 @@ from landed.django import tables
 
 
 class Migration(migrations.Migration):  # type: ignore[misc]
-    """Changes nothing in either direction, because the first migration creates version 3."""
+    """A step that runs no SQL of its own, because migration 0001 creates version 3.
+
+    It only rejects tables that are older than 0.4.0.
+    """
 
     dependencies = (("landed", "0002_version_2"),)
     operations = (tables.UpgradeTables(3),)

@@ -1,6 +1,6 @@
 """Cancelling the waiting work of one function, such as work that a bad release has enqueued.
 
-Each item is cancelled only if the activity list offers to cancel it alone (``task_actions.py``).
+An item is cancelled only if an operator could also cancel it individually. ``Activity`` decides that.
 """
 
 from __future__ import annotations
@@ -57,7 +57,7 @@ class Preview(Struct, frozen=True):
     as_of: int
     """The time of the preview, in microseconds since the Unix epoch."""
     waiting: int
-    """The most that a cancellation changes. It includes tasks that are running."""
+    """The number of unfinished tasks and unsent effects. Running tasks are counted, but are not cancelled."""
     sent: int
     """The effects that are being sent or have no known outcome."""
     is_paused: bool

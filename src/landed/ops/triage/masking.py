@@ -19,7 +19,9 @@ _CONTAINED_MIN: Final = 3
 
 
 def mask_arguments(request: str, arguments: bytes | None, key: str) -> str:
-    """Mask each part of an effect's request that has a word of its arguments, unless its key has it too.
+    """Mask each path segment or host label of a request that contains a word from the effect's arguments.
+
+    Words that also occur in the effect's key are not secret.
 
     Args:
         request: A method and a path or a host, from ``EndpointGuard.describe``.

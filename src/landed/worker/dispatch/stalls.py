@@ -28,7 +28,7 @@ _ROUND: Final[ContextVar[_Round | None]] = ContextVar("landed_round", default=No
 
 @contextmanager
 def excluding_from_round() -> Iterator[None]:
-    """Exclude the block from the current round, because it calls application code with its own timeout."""
+    """Keep a long block from being reported as a stall. The round's clock restarts after the block."""
     current = _ROUND.get() or _Round("", lambda: False, 0.0)  # outside a round, use a dummy
     current.started_s = math.inf
     try:
