@@ -66,6 +66,8 @@ async def test_landed_monitors_an_sdk_clients_requests_only_in_effects_that_name
         other = register(app, api, try_to_write, "other", on_unknown="incident")
         async with app:
             states = await run(app, named, 1) + await run(app, other, 1)
+    # AWS reports even an invalid credential with a 400, so for boto3 that status is no final rejection.
+    # Without via=, Landed does not see the 400, and the function returns normally.
     assert states == ["retry" if kind == "boto3" else "rejected", "confirmed"]
     assert ["idempotency-key" in one.headers for one in received] == [True, False]
 
@@ -113,9 +115,12 @@ async def test_a_write_to_another_host_does_not_determine_the_effects_outcome(ap
         api = Api("crm", url)
         http = api.record(requests.Session())
         own_key = {"Idempotency-Key": "receipt/1"}
-        logged = register(
-            app, api, lambda: (http.post(chat), http.post(url, headers=own_key))[1], via=http
-        )
+
+        def log_and_write():
+            http.post(chat)
+            return http.post(url, headers=own_key)
+
+        logged = register(app, api, log_and_write, via=http)
         misdirected = register(app, api, lambda: http.post(chat).json(), "other", via=http)
         async with app:
             states = await run(app, logged, 1) + await run(app, misdirected, 1)
@@ -182,11 +187,20 @@ async def test_an_at_most_once_effect_that_posts_outside_its_api_ends_unknown_an
     with serve(lambda _: 429) as (url, _), serve() as (other, received):
         api = Api("bank", url)
         http = api.record(requests.Session())
+
+        def write_elsewhere_and_read(api, order):
+            http.post(other)
+            http.get(url).raise_for_status()
+
+        def write_unrecorded_and_read(api, order):
+            requests.post(other, timeout=60)
+            return api.get(url)
+
         calls = [
             (http, lambda api, order: http.post(url).ok or http.post(other).ok),
             (http, lambda api, order: http.post(other).ok),
-            (http, lambda api, order: http.post(other) and http.get(url).raise_for_status()),
-            (None, lambda api, order: requests.post(other, timeout=60) and api.get(url)),
+            (http, write_elsewhere_and_read),
+            (None, write_unrecorded_and_read),
         ]
         effects = [
             app.landed.effect(api, name=f"pay{n}", key="{order}", via=via, on_unknown="incident")(
@@ -348,10 +362,15 @@ async def test_an_effect_is_retried_after_a_failed_sdk_read_only_if_that_error_e
         once = config.Config(retries={"total_max_attempts": 1})
         http = api.record(requests.Session())
         sqs = api.record(aws.client("sqs", endpoint_url=url, config=once))
+
+        def read_and_fail():
+            http.get(url)
+            raise KeyError("the error of another SDK")
+
         calls = [
             lambda: http.get(url).raise_for_status(),
             lambda: sqs.get_queue_url(QueueName="orders"),
-            lambda: (http.get(url), {}["the error of another SDK"]),
+            read_and_fail,
         ]
         effects = [
             register(app, api, call, f"pay{n}", via=(http, sqs), on_unknown=on_unknown)
@@ -379,7 +398,7 @@ async def test_a_read_that_could_not_connect_is_retried_if_its_error_is_wrapped_
         try:
             http.get(closed)
         except requests.ConnectionError:
-            {}["the error of another SDK"]
+            raise KeyError("the error of another SDK")  # noqa: B904  # unrelated, so it has no cause
 
     effects = [register(app, api, call, call.__name__, via=http) for call in (wrap, go_on)]
     async with app:

@@ -19,23 +19,23 @@ DATABASES = ["postgres"]
 
 
 async def deliver(
-    app: SampleApp, vendor: Provider, body: bytes, headers: Mapping[str, str] | None = None
+    app: SampleApp, provider: Provider, body: bytes, headers: Mapping[str, str] | None = None
 ) -> httpx.Response:
-    headers = vendor.signature(body) if headers is None else headers
+    headers = provider.signature(body) if headers is None else headers
     transport = httpx.ASGITransport(app.landed.asgi())  # type: ignore[arg-type]
     async with httpx.AsyncClient(transport=transport, base_url="http://tests") as client:
-        return await client.post(f"/{vendor.name}", content=body, headers=headers)
+        return await client.post(f"/{provider.name}", content=body, headers=headers)
 
 
 async def test_the_slack_challenge_is_echoed_only_if_it_is_signed(app_db: AppDb) -> None:
     app = SampleApp(app_db)
     slack = Slack("8f742231b10e8888abcd99yyyzzz85a5")
     app.landed.webhooks(slack)
-    question = b'{"token":"Jhj5","challenge":"3eZbrw1aB","type":"url_verification"}'
+    challenge = b'{"token":"Jhj5","challenge":"3eZbrw1aB","type":"url_verification"}'
     async with app:
-        requested = await deliver(app, slack, question)
-        assert (requested.status_code, requested.text) == (200, "3eZbrw1aB")
-        forged = await deliver(app, slack, question, {"x-slack-signature": "v0=00"})
+        signed = await deliver(app, slack, challenge)
+        assert (signed.status_code, signed.text) == (200, "3eZbrw1aB")
+        forged = await deliver(app, slack, challenge, {"x-slack-signature": "v0=00"})
         assert forged.status_code in (400, 401)
         assert "3eZbrw1aB" not in forged.text
 

@@ -21,8 +21,8 @@ def run(capsys: pytest.CaptureFixture[str], *arguments: str) -> tuple[int, str, 
     return code, out, err
 
 
-def test_the_requirements_page_lists_every_conformance_requirement():
-    """test_engines.py checks that each requirement passes."""
+def test_the_conformance_page_is_up_to_date():
+    """The results are faked as passes. test_engines.py runs the requirements."""
     passed = [
         Result(requirement, engine, "")
         for requirement in all_requirements()

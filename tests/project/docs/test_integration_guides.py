@@ -200,10 +200,11 @@ def test_the_mollie_webhook_example_follows_the_payments_status(shop):
     page.run_sync("import Mollie")
     page.run_sync("def payment_changed")
     with shop.harness(Order(id=7)) as harness:
-        for payment["status"] in ("open", "paid"):
+        for status in ("open", "paid"):
+            payment["status"] = status
             harness.receive(shop.landed.intake.sources["mollie"], "payment", {"id": "tr_1"})
             harness.settle()
-            assert shop.column(Order.state) == [payment["status"]]
+            assert shop.column(Order.state) == [status]
 
 
 def test_the_tenant_example_enqueues_a_job_for_the_tenant_that_it_looks_up():
