@@ -92,7 +92,7 @@ def test_a_full_worker_leaves_a_job_to_a_resting_one(simulate, traffic):
         for key in range(9):
             fleet.enqueue("async def", key, seconds=0 if key < 6 else 60)
             await traffic.announce()
-        await asyncio.sleep(dispatcher.UNLIKELY_S)
+        await asyncio.sleep(dispatcher.POSTPONED_CLAIM_S)
         assert fleet.steps[7] == fleet.steps.get(8) == ["start"]
 
     simulate(scenario)
@@ -101,7 +101,7 @@ def test_a_full_worker_leaves_a_job_to_a_resting_one(simulate, traffic):
 @with_notifications
 @pytest.mark.parametrize("case", ["own process", "own queues", "slow", "backlog", "polls", "quiet"])
 def test_a_worker_does_not_rest_while_a_task_may_depend_on_it(simulate, traffic, monkeypatch, case):
-    monkeypatch.setattr(dispatcher, "UNLIKELY_S", 0.5 if case == "quiet" else NEVER_S)
+    monkeypatch.setattr(dispatcher, "POSTPONED_CLAIM_S", 0.5 if case == "quiet" else NEVER_S)
 
     async def scenario(fleet: Fleet) -> None:
         process = await fleet.start(

@@ -19,7 +19,7 @@ from landed.db.types import is_storable, to_storable
 from landed.inbox.classification import (
     Paths,
     SourceConfig,
-    form_name,
+    fingerprint_scheme_name,
     is_too_old,
 )
 from landed.inbox.events import (
@@ -118,7 +118,7 @@ def store_fingerprint_schemes(database: Database, registry: Registry) -> dict[st
     changed.
     """
     current_schemes = {
-        form_name(source_config.excluded_paths): source_config.excluded_paths
+        fingerprint_scheme_name(source_config.excluded_paths): source_config.excluded_paths
         for source_config in sources_of(registry).values()
         if source_config.excluded_paths
     }
@@ -185,7 +185,7 @@ class DeliveryVerifier:
 
     Landed's own clock never goes back, so it may be ahead of the sender's.
     """
-    forms: Mapping[str, Paths] = field(default_factory=dict)
+    fingerprint_schemes: Mapping[str, Paths] = field(default_factory=dict)
     """The excluded paths of each current or earlier fingerprint scheme, by name."""
 
     def admit(self, delivery: Delivery, source: str) -> AdmittedDelivery | RejectedDelivery:
@@ -233,7 +233,7 @@ class DeliveryVerifier:
             return reject_old_event(source_config.name)
         event = replace(event, headers=headers_to_store(delivery.headers, source_config))
         routes = routes_of(self.registry, source_config.name)
-        arrival = new_receipt(event, source_config, verified, routes, self.forms)
+        arrival = new_receipt(event, source_config, verified, routes, self.fingerprint_schemes)
         return replace(
             arrival,
             transport=delivery.transport,

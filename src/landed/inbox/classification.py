@@ -215,10 +215,10 @@ def fingerprint_data(data: bytes, excluded_paths: Paths = ()) -> Fingerprint:
         canonical = canonical_json(_remove_paths(document, excluded_paths))
     except NotExactError:
         return fingerprint_raw(data)
-    return Fingerprint(form_name(excluded_paths), hashlib.sha256(canonical).digest())
+    return Fingerprint(fingerprint_scheme_name(excluded_paths), hashlib.sha256(canonical).digest())
 
 
-def form_name(excluded_paths: Paths) -> str:
+def fingerprint_scheme_name(excluded_paths: Paths) -> str:
     """Return the name that is stored with a payload hash to record how it was computed.
 
     The name is ``jcs-1`` (canonical JSON), followed by a digest of the excluded JSON paths if there

@@ -284,8 +284,8 @@ class FlaskRuntime(Runtime):
                 self.close()
                 vars(self).pop("engine", None)
 
-    def prepare_for(self, session: Session) -> None:
+    def prepare_for_session(self, session: Session) -> None:
         """Start up, unless the tables exist and ``session`` may hold SQLite's write lock."""
         is_locked = self._is_opened_early and not self.is_prepared and session.in_transaction()
         if not (is_locked and self._is_open):  # the worker records the release
-            super().prepare_for(session)
+            super().prepare_for_session(session)

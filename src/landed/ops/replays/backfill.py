@@ -92,7 +92,7 @@ class Backfill:
         self._verifier = DeliveryVerifier(
             registry=registry,
             now_us=database.context.wall_us,
-            forms=store_fingerprint_schemes(database, registry),
+            fingerprint_schemes=store_fingerprint_schemes(database, registry),
         )
         self.report = Report(total=sum(1 for _ in self.items()))
         self.report.counts.update(dict.fromkeys(COUNTS, 0))
