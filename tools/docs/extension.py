@@ -6,17 +6,6 @@ import re
 
 from docutils import nodes
 from sphinx.application import Sphinx
-from tools.docs.api import link_name
-from tools.docs.reference import link_command
-
-
-def link_requirements(_app: Sphinx, docname: str, source: list[str]) -> None:
-    """Link the names and the commands on the page of requirements to the reference."""
-    if docname == "development/requirements":
-        source[0] = re.sub(r"`(landed\.[\w.]+)`", lambda name: link_name(name[1]), source[0])
-        source[0] = re.sub(
-            r"`(landed [a-z -]+)`", lambda path: link_command(path[1], "../reference/"), source[0]
-        )
 
 
 def write_llms_txt(app: Sphinx, _error: Exception | None) -> None:
@@ -34,5 +23,4 @@ def hide_development_pages(app: Sphinx, _doctree: nodes.document) -> None:
 def setup(app: Sphinx) -> None:
     app.setup_extension("tools.docs.links")
     app.connect("build-finished", write_llms_txt)
-    app.connect("source-read", link_requirements)
     app.connect("doctree-read", hide_development_pages)
