@@ -2,7 +2,7 @@
 
 examples:
   python -m benchmarks.fast_paths                  measure all of them
-  python -m benchmarks.fast_paths resting          measure one
+  python -m benchmarks.fast_paths hand_over        measure one
 
 Landed has no switch for them, so the other side runs on a changed copy of the source.
 A fast path that gains less than a tenth should be deleted.
@@ -101,6 +101,12 @@ FAST_PATHS = {
         "worker/dispatch/dispatcher.py",
         "        if self._is_resting():\n",
         "        if False:\n",
+    ),
+    "hand_over": FastPath(
+        *in_workload("`def` jobs"),
+        "worker/execution/slot_threads.py",
+        "next_call = call.hand_over()",
+        "next_call = None",
     ),
 }
 

@@ -19,7 +19,7 @@ from sqlalchemy import text
 from sqlalchemy.orm import Session
 
 from landed import Landed, Tenants, current_attempt
-from landed.worker.execution import atomic_caller, slot_threads
+from landed.worker.execution import atomic_caller, slot_threads, slots
 from tests.support.databases import AppDb
 from tests.support.pauses import change
 from tests.support.recording_app import NEVER_S, App, scalar
@@ -51,17 +51,27 @@ def count_tasks(db: AppDb) -> int:
 
 
 @pytest.mark.slow
-async def test_an_idle_thread_ends(app_db):
+async def test_a_thread_takes_the_next_task_while_the_event_loop_is_blocked(app_db):
     app = create_app(app_db)
     threads = []
+    is_loop_blocked = threading.Event()
+    has_next_started = threading.Event()
 
-    @app.landed.job
+    @app.landed.job(timeout=NEVER_S)
     def note(db: Session, n: int) -> None:
         threads.append(threading.current_thread())
+        is_loop_blocked.wait()
+        if len(threads) == 2:
+            has_next_started.set()
 
-    async with app.started(), app.working(poll_s=0.05):
-        await app.enqueue(note, 1)
-        await until(lambda: threads and not threads[0].is_alive())
+    async with app.started():
+        await app.enqueue(note, 1, 2)
+        async with app.working(concurrency=1):
+            await until(lambda: threads)
+            is_loop_blocked.set()
+            assert has_next_started.wait(30)
+            assert threads[0] is threads[1]
+            await until(lambda: not threads[0].is_alive())  # it is idle
 
 
 @pytest.mark.parametrize("leftover", ["nothing", "error", "broken connection"])
@@ -109,7 +119,8 @@ async def test_tenants_share_no_thread_and_their_idle_threads_do_not_accumulate(
                 await app.enqueue(note, 1, 2)
         async with app.working(poll_s=0.05, concurrency=SLOTS):
             await until(lambda: count_tasks(app_db) == 0)
-            await until(lambda: sum(one.is_alive() for one in tenants_by_thread) <= SLOTS)
+            # A thread that has freed its slot may not be idle yet when the next one starts.
+            await until(lambda: sum(one.is_alive() for one in tenants_by_thread) <= 2 * SLOTS)
     assert {len(tenants) for tenants in tenants_by_thread.values()} == {1}
 
 
@@ -158,7 +169,7 @@ async def test_each_repeat_after_a_conflict_gets_the_whole_timeout(app_db, monke
 
 
 @pytest.mark.parametrize("order", ["pause", "stop"])
-async def test_no_waiting_task_starts_after_a_pause_or_a_stop(app_db, order):
+async def test_a_thread_takes_no_next_task_after_a_pause_or_a_stop(app_db, order):
     app = create_app(app_db)
     may_end = threading.Event()
     started = []
@@ -194,9 +205,10 @@ def switching_often(rng: random.Random) -> Iterator[None]:
 
     The interval alone finds few races, because the threads mostly wait for the database.
     """
+    shared_files = (slots.__file__, slot_threads.__file__)
 
     def preempt(frame: FrameType, *_: object) -> Any:
-        if frame.f_code.co_filename != slot_threads.__file__:
+        if frame.f_code.co_filename not in shared_files:
             return None
         if rng.random() < 0.03:
             time.sleep(0.001)
@@ -282,7 +294,7 @@ class Race:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(2))
-async def test_timeouts_pauses_stops_and_lost_connections_race_the_threads(
+async def test_timeouts_pauses_stops_and_lost_connections_race_the_hand_over(
     app_db, monkeypatch, caplog, seed
 ):
     monkeypatch.setattr(slot_threads, "_IDLE_S", 0.01)  # threads also end while a task arrives
