@@ -89,3 +89,9 @@ async def to_thread(function: Callable[[], R]) -> R:
         else:
             return future.result()
     return function()  # in an `atexit` function, Python starts no more threads
+
+
+def discard_outcome(work: asyncio.Future[Any]) -> None:
+    """Mark the exception of abandoned work as retrieved, so that asyncio does not log it."""
+    if not work.cancelled():
+        work.exception()

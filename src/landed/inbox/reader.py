@@ -16,6 +16,7 @@ from typing import Any, Final, Protocol
 
 from sqlalchemy import func, select
 
+from landed._internal.blocking import discard_outcome
 from landed._internal.errors import ConfigurationError, StorageError
 from landed._internal.times import check_aware
 from landed.db.connection import AppConnection
@@ -25,7 +26,6 @@ from landed.inbox.receipts import NewReceipt, store_receipts
 from landed.worker.dispatch.context import WorkerContext
 from landed.worker.dispatch.loops import report_failure
 from landed.worker.dispatch.overdue import OverdueThreads
-from landed.worker.execution.atomic_caller import discard_outcome
 from landed.worker.store import broker_status
 from landed.worker.store.tasks import HANDLE_QUEUE
 

@@ -11,7 +11,7 @@ from typing import Any, Final
 from sqlalchemy import ColumnElement, Select, case, literal_column, select, update
 
 from landed.db.connection import AppConnection
-from landed.db.statements import Prepared, StatementParts, sql_literals
+from landed.db.statements import Prepared, StatementParts, as_bound, sql_literals
 from landed.db.tables import tasks
 from landed.worker.dispatch.context import WorkerContext
 from landed.worker.dispatch.dispatcher import ConditionalLoop
@@ -46,8 +46,7 @@ class DebounceLoop(ConditionalLoop):
         return await self._database.transact(make_due) if ids else 0
 
     def _select_delayed(self, parts: StatementParts) -> Select[Any]:
-        # PostgreSQL uses a volatile clock as an index bound only if it is in a subquery.
-        now = select(parts.now).scalar_subquery()
+        now = as_bound(parts.now)
         head = tasks.alias("head")
         is_same = (head.c[name] == tasks.c[name] for name in ("order_key", "order_domain", "queue"))
         delayed_head = select(case((head.c.not_before > now, head.c.task_id))).where(*is_same)

@@ -22,7 +22,7 @@ from sqlalchemy import Select, func, literal_column, select
 
 from landed.db.connection import AppConnection
 from landed.db.database import Database
-from landed.db.statements import NUMBER, TEXT, Prepared, StatementParts
+from landed.db.statements import NUMBER, TEXT, Prepared, StatementParts, as_bound
 from landed.db.tables import CLAIM_ORDER, tasks
 from landed.worker.store.claims import Claim, ClaimRequest, is_due, select_due
 
@@ -178,7 +178,7 @@ def _build_tenants(parts: StatementParts) -> Select[*tuple[Any, ...]]:
     oldest = select(tasks.c.tenant.is_(None)).where(
         tasks.c.queue == parts["queue"],
         tasks.c.function == parts["function"],
-        is_due(select(parts.now).scalar_subquery()),
+        is_due(as_bound(parts.now)),
     )
     is_unowned = oldest.order_by(CLAIM_ORDER).limit(literal_one).scalar_subquery()
     tenants = select(visited.c.tenant, count, is_unowned.label("is_oldest_unowned"))
