@@ -117,7 +117,7 @@ async def test_a_job_that_alternates_between_snooze_and_a_bug_keeps_its_incident
 
 
 @pytest.mark.slow
-async def test_the_retries_of_a_job_that_always_fails_after_its_timeout_end(app_db):
+async def test_a_job_that_always_fails_after_its_timeout_is_eventually_parked(app_db):
     app, may_end = SampleApp(app_db), threading.Semaphore(0)
 
     @app.landed.job(atomic=False, timeout=0.05, key="{report}")

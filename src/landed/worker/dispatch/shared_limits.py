@@ -192,7 +192,7 @@ class ConcurrencyLimit:
     ) -> Sequence[Claim]:
         """Add the claims to the holders of ``host``, and return those that have got a slot."""
         candidates = {
-            claim: _Holder(claim.task_id, claim.token, host, claim.slot) for claim in claims
+            claim: _Holder(claim.task_id, claim.token, host, claim.batch_id) for claim in claims
         }
         # The runner knows about its own tasks, so only those of other workers need a query.
         own_leases = {
