@@ -28,14 +28,17 @@ async def test_pausing_keeps_claimed_tasks_that_wait_for_a_slot_from_starting(
 ):
     app, started, may_end = App(app_db.url), [], asyncio.Event()
 
+    async def record_and_wait(subject: object) -> None:
+        started.append(subject)
+        await may_end.wait()
+
     @app.landed.job
     async def slow(db: AsyncSession, n: int) -> None:
-        started.append(n)
-        await may_end.wait()
+        await record_and_wait(n)
 
     class Sink:
         async def send(self, message: Any) -> Delivered:
-            await slow(None, message.type)
+            await record_and_wait(message.type)
             return Delivered()
 
     topic = app.landed.outbox("slow", Sink())

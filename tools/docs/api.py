@@ -146,7 +146,7 @@ def read_docstring(value: Any) -> str:
 def read_section(docstring: str, section: str) -> dict[str, str]:
     """Return the descriptions in a section of a docstring, such as ``Args``, by name."""
     match = re.search(rf"^{section}:\n(.*?)(?:^\S|\Z)", docstring, re.MULTILINE | re.DOTALL)
-    entry = r"^    (\w+): (.*(?:\n        .*)*)"
+    entry = r"^    (\w+): (.*(?:\n+        .*)*)"
     return dict(re.findall(entry, match[1] if match else "", re.MULTILINE))
 
 
@@ -322,7 +322,7 @@ def format_attribute(name: str, member: Member) -> str:
             default = ""
     text = name + (f": {member.fill(quote(annotation))}" if annotation else "")
     text += default and f" = {default if len(default) <= VALUE_MAX else '...'}"
-    return f"- `{text}`" + (member.docstring and f"<br>{link_pages(prose(member.docstring))}")
+    return f"- `{text}`" + (member.docstring and f"<br>{format_description(member.docstring)}")
 
 
 # --- Pages
@@ -332,8 +332,17 @@ def link_pages(text: str) -> str:
     return re.sub(r"`?\bdocs/([\w/-]+\.md)`?", r"[\1](../\1)", text)
 
 
+def format_description(text: str) -> str:
+    """Return an attribute's description, in which each item of a list starts a line."""
+    return "<br>".join(link_pages(prose(part)) for part in re.split(r"\n *- ", text))
+
+
 def format_entry(heading: str, signature: str, docstring: str, link: str) -> str:
     text = f"{link_pages(summary(docstring))} {link}".lstrip()
+    # A list directly after the summary names the values that a signature hides behind an alias.
+    following = docstring.partition("\n\n")[2].partition("\n\n")[0]
+    if following.startswith('- ``"'):
+        text += "\n" + "".join(f"\n- {prose(item)}" for item in following[2:].split("\n- "))
     return f"{heading}\n\n```python\n{signature}\n```\n\n{text}"
 
 

@@ -26,7 +26,7 @@ _UNKNOWN: Final = SafeUUID.unknown
 
 
 def organisation_of(application: str) -> UUID:
-    """Return the organisation and client id of an application's aggregates. It must never change."""
+    """Return the id that an application's aggregates use as both organization and client. It must never change."""
     return uuid5(_APPLICATIONS, application)
 
 

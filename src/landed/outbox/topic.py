@@ -60,7 +60,8 @@ class OutboxOptions(LimitOptions, total=False):
 
     Attributes:
         secret: The ``whsec_…`` signing secret for HTTP, or several during a rotation. By default,
-            ``STOCK_SECRET`` and ``STOCK_SECRET_OLD``.
+            the environment variables ``NAME_SECRET`` and ``NAME_SECRET_OLD``, such as ``STOCK_SECRET`` for the
+            outbox ``stock``.
         on_failure: What a message that cannot be delivered does to later messages with its key.
             ``"block"``, the default, holds them until an operator resolves the incident. ``"skip"`` discards the
             message, opens an incident, and continues.

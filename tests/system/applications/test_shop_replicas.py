@@ -52,6 +52,7 @@ class Oracle:
         """Record the response to a request, and return its events as ``(id, name, data)``."""
         assert request.key not in self.decisions, f"{request} was decided twice"
         assert request.command is not None
+        # A target of None stands for the stock of each product in the cart.
         named = [target for target in request.targets if target is not None]
         given = [self.load(target).state for target in named]
         stocks = (
