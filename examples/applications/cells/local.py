@@ -25,6 +25,7 @@ from tests.support.postgres import NOBODY, binaries_for  # the server that `make
 HERE = Path(__file__).parent
 HAPROXY = shutil.which("haproxy") or shutil.which("haproxy", path="/usr/sbin")
 SECRET = "whsec_dGhlIGV4YW1wbGUncyBzZWNyZXQsIG5vdCB5b3Vycw=="
+STOP_SIGNALS = signal.SIGINT, signal.SIGTERM, signal.SIGHUP
 # PostgreSQL does not run as root.
 POSTGRES_USER = {"user": NOBODY, "group": NOBODY, "extra_groups": []} if os.geteuid() == 0 else {}
 
@@ -142,6 +143,13 @@ def is_listening(port: int) -> bool:
         return probe.connect_ex(("127.0.0.1", port)) == 0
 
 
+def interrupt_once(*_: object) -> None:
+    """Start the shutdown. A second signal would interrupt it, and leave the servers running."""
+    for stop in STOP_SIGNALS:
+        signal.signal(stop, signal.SIG_IGN)
+    raise KeyboardInterrupt
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
@@ -153,8 +161,8 @@ def main() -> None:
         sys.exit("HAProxy is not installed. On Debian or Ubuntu, run: sudo apt-get install haproxy")
     if used := [port for port in ports if is_listening(port)]:
         sys.exit(f'Port {used[0]} is in use. Choose others, as in: make cells ARGS="--port 9000"')
-    for stop in signal.SIGINT, signal.SIGTERM, signal.SIGHUP:
-        signal.signal(stop, signal.default_int_handler)
+    for stop in STOP_SIGNALS:
+        signal.signal(stop, interrupt_once)
     with suppress(KeyboardInterrupt), Cells(Path(".landed-cells"), ports) as cells:
         print("Starting two cells. Their logs are in .landed-cells.", flush=True)
         cells.start()

@@ -212,7 +212,10 @@ def test_the_guides_commands_add_a_tenant(tmp_path):
             script = add_tenant.replace("8100", str(port))
             response = subprocess.check_output(["sh", "-ec", script], **options)
         finally:
-            example.terminate()
+            # make forwards a signal that its child also gets, and an impatient user sends several.
+            wait_for(
+                "the example's exit", lambda: example.terminate() or example.poll() is not None
+            )
     assert f"The response is `{response}`" in guide
     assert example.returncode == 0
     assert not any(map(is_listening, range(port, port + 4)))
