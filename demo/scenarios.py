@@ -317,7 +317,8 @@ async def replay_event(stage: Stage) -> Verdict:
         "marker without the payload, which still detects a duplicate. The days were simulated. "
         + _OWN_DATABASE,
         is_good=is_known and is_rejected and (charges, stage.disposition) == (1, "duplicate"),
-        details=[("Error", error.removeprefix("landed: "))] if error else (),
+        # A warning about the clock precedes the error, because the simulated days are in the future.
+        details=[("Error", error.rpartition("landed: ")[2])] if error else (),
     )
 
 
