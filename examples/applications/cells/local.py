@@ -19,8 +19,10 @@ import time
 from collections.abc import Sequence
 from contextlib import ExitStack, suppress
 from pathlib import Path
+from typing import Any
 
-from tests.support.postgres import NOBODY, binaries_for  # the server that `make setup` installs
+# The server that `make setup` installs. Unlike the application, this launcher runs only from a clone's root.
+from tests.support.postgres import NOBODY, binaries_for  # type: ignore[import-not-found]
 
 HERE = Path(__file__).parent
 HAPROXY = shutil.which("haproxy") or shutil.which("haproxy", path="/usr/sbin")
@@ -36,7 +38,7 @@ class Cells(ExitStack):
     def __init__(self, folder: Path, ports: Sequence[int]) -> None:
         super().__init__()
         self.folder = folder.resolve()
-        self.ports = dict(zip(("haproxy", "a", "b", "payments"), ports, strict=True))
+        self.ports = dict[str, int](zip(("haproxy", "a", "b", "payments"), ports, strict=True))
         self.processes: dict[str, subprocess.Popen] = {}
         self.environment = {
             **os.environ,
@@ -118,9 +120,14 @@ class Cells(ExitStack):
         command = [self._binaries / program, "-D", self._home / cell, *arguments]
         return self._spawn(f"postgres-{cell}", *command, cwd=self._home, **POSTGRES_USER)
 
-    def _spawn(self, name: str, *command: object, **options: object) -> str:
+    def _spawn(self, name: str, *command: object, **options: Any) -> str:
         # In a session of its own, a process does not get the terminal's Ctrl-C before its turn.
-        options = {"cwd": self.folder, "env": self.environment, "start_new_session": True} | options
+        options = {
+            "cwd": self.folder,
+            "env": self.environment,
+            "start_new_session": True,
+            **options,
+        }
         with (self.folder / f"{name}.log").open("a") as log:
             self.processes[name] = subprocess.Popen(
                 list(map(str, command)), stdout=log, stderr=log, **options
