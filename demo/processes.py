@@ -113,7 +113,7 @@ class Child:
         """
         if self._process is None or self.state is not State.RUNNING:
             return False
-        self._process.kill()
+        end_process(self._process, is_forced=True)
         return True
 
     async def stop(self) -> None:
@@ -123,14 +123,13 @@ class Child:
                 self._housekeeper.cancel()
                 await asyncio.gather(self._housekeeper, return_exceptions=True)
             if self._process is not None and self._process.returncode is None:
-                with suppress(ProcessLookupError, TimeoutError):
-                    self._process.terminate()
+                end_process(self._process, is_forced=False)
+                with suppress(TimeoutError):
                     async with asyncio.timeout(STOP_TIMEOUT_S):
                         await self._process.wait()
         finally:
             if self._process is not None and self._process.returncode is None:
-                with suppress(ProcessLookupError):
-                    self._process.kill()
+                end_process(self._process, is_forced=True)
                 await self._process.wait()
             self.state = State.DOWN
 
@@ -151,8 +150,7 @@ class Child:
             async with asyncio.timeout(READY_TIMEOUT_S):
                 self.port = await self._read_port(process)
         except BaseException:
-            if process.returncode is None:
-                process.kill()
+            end_process(process, is_forced=True)
             self.state = State.DOWN
             await process.wait()
             raise
@@ -202,6 +200,21 @@ class Child:
                 logger.warning(message, self.name, reason, self._error_file)
             return False
         return True
+
+
+def end_process(process: asyncio.subprocess.Process, *, is_forced: bool) -> None:
+    """Send SIGKILL if ``is_forced``, and otherwise SIGTERM. Do nothing if the process has exited.
+
+    ``Process.kill`` and ``terminate`` can reap a child that has just died. asyncio then logs a warning
+    about an unknown child, and reports a wrong exit code.
+    """
+    if process.returncode is not None:
+        return
+    with suppress(ProcessLookupError):
+        if sys.platform == "win32":
+            process.kill()
+        else:
+            os.kill(process.pid, signal.SIGKILL if is_forced else signal.SIGTERM)
 
 
 def _die_with_parent() -> None:

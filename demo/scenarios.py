@@ -19,7 +19,7 @@ from typing import Any, Final
 import httpx
 
 from demo.http import HOST
-from demo.processes import Child, ChildFailedError, module
+from demo.processes import Child, ChildFailedError, end_process, module
 from demo.recipients import Recipients
 from demo.scenario_results import Run, Step, Verdict
 from demo.shops import Shops
@@ -142,7 +142,7 @@ class Stage:
             output, errors = await process.communicate()
         finally:
             if process.returncode is None:
-                process.kill()
+                end_process(process, is_forced=True)
                 await process.wait()
         error = errors.decode(errors="replace").strip()
         if process.returncode not in (0, 1):
