@@ -96,11 +96,9 @@ async def test_a_plain_message_is_quarantined_until_the_inbox_states_its_id_and_
     app_db, options, fix
 ):
     """The sender reuses an id, which its broker forgets after minutes."""
+    ids = ["placed", "cancelled"] * 20  # enough that several are quarantined in one millisecond
     broker = Memory(
-        *(
-            Message(b'{"n": %d, "sku": "a"}' % n, id=id, type="placed")
-            for n, id in enumerate(["held", "released", "held"])
-        )
+        *(Message(b'{"n": %d, "sku": "a"}' % n, id=id, type=id) for n, id in enumerate(ids))
     )
     async with Warehouse(app_db, broker, **options) as shop:
         await shop.work()
@@ -108,7 +106,7 @@ async def test_a_plain_message_is_quarantined_until_the_inbox_states_its_id_and_
         assert (shop.notes(), fix in incident["error"]["text"]) == ([], True)
     async with Warehouse(app_db, broker, id="{n}", key="{sku}") as shop:
         assert await shop.resolve_all("release") == 200
-        assert shop.notes() == ["0", "1", "2"]
+        assert shop.notes() == [str(n) for n in range(len(ids))]
 
 
 @on_sqlite
