@@ -12,7 +12,10 @@ from landed._internal.process import PerProcess
 _SEQUENCE_BITS: Final = 74
 """What remains of 128 bits after the milliseconds, the version and the variant."""
 _STEP_BITS: Final = 48
-"""Steps of this size keep an id hard to guess from its neighbor, and leave room for 2**25 in a millisecond."""
+"""The size of the random step between two ids of one millisecond.
+
+It makes the next id hard to guess, and leaves room for at least 2**25 ids in that millisecond.
+"""
 
 
 class IncreasingIds:
@@ -31,7 +34,8 @@ class IncreasingIds:
     def next_id(self, now_ms: int) -> UUID:
         """Return a new id for a Unix time in milliseconds, or for the last id's time if that is later."""
         with self._lock.get():
-            if now_ms > self._last >> _SEQUENCE_BITS:
+            last_ms = self._last >> _SEQUENCE_BITS
+            if now_ms > last_ms:
                 # The sequence starts in its lower half, so that the upper half is free for steps.
                 self._last = now_ms << _SEQUENCE_BITS | secrets.randbits(_SEQUENCE_BITS - 1)
             else:
