@@ -83,7 +83,7 @@ test-slow: $(VENV)/.slow ## The tests that the main suite leaves out, and those 
 test-deployment: setup ## A deploy, a failover and a restore under load; needs postgresql and pgbouncer
 	$(BIN)/python -m pytest -n 4 -q -o faulthandler_timeout=850 tests/system/deployment
 
-test-upgrade: setup ## From a killed 0.4.0 and 0.5.0 under traffic to the working tree; needs the Git history
+test-upgrade: setup ## From a killed 0.4.0, 0.5.0 and 0.6.0 under traffic to the working tree; needs the Git history
 	$(BIN)/python -m pytest -n 3 --dist loadfile -q -o faulthandler_timeout=850 tests/system/upgrade $(ARGS)
 
 test-ordinary: setup ## Deploys, outages and bad releases with default settings; needs postgresql and prometheus; options: ARGS=--help

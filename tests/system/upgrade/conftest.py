@@ -11,7 +11,7 @@ from tests.support.sqlite import wal_url
 from tests.system.deployment.servers import Machine
 from tests.system.upgrade.deployment import ROOT, Deployment
 
-COMMITS = {"0.4.0": "ceaf1ec8", "0.5.0": "39935b06"}
+COMMITS = {"0.4.0": "ceaf1ec8", "0.5.0": "39935b06", "0.6.0": "0b981a2b1"}
 
 
 @pytest.fixture(scope="session", params=COMMITS)

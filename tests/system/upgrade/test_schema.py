@@ -1,4 +1,4 @@
-"""The tables and the migration histories that earlier releases have created need no migration."""
+"""Each tool upgrades the tables of an earlier release to those that it creates in an empty database."""
 
 import os
 import subprocess
@@ -18,12 +18,15 @@ from alembic.migration import MigrationContext
 from alembic.operations import Operations
 from sqlalchemy import create_engine, inspect
 from landed.alembic import upgrade
+from landed.db.scripts import VERSION
 with create_engine({url!r}).begin() as conn, Operations.context(MigrationContext.configure(conn)):
     upgrade(version=1, role={role!r})
     if conn.dialect.name == "postgresql" and not inspect(conn).has_table("landed_log", "landed"):
         upgrade(version=1, role={role!r}, tables="log")
     upgrade(version=2, may_commit=True)
     upgrade(version=3, may_commit=True)
+    for version in range(4, VERSION + 1):
+        upgrade(version=version, role={role!r})
 """
 
 
@@ -46,16 +49,15 @@ def by_django(release, url, role):
 
 
 @pytest.mark.parametrize("tool", [by_command, by_alembic, by_django])
-def test_both_releases_create_the_same_schema_and_grants_and_accept_each_others(
-    old, databases, tool
-):
+def test_an_upgrade_gives_the_schema_and_grants_of_a_new_database(old, databases, tool):
     role = databases.cluster and databases.role()
-    urls = {release: databases.create() for release in (old, NEW)}
-    for release, url in urls.items():
-        tool(release, url, role)
-    assert databases.catalog(urls[NEW]) == databases.catalog(urls[old])
+    upgraded, created = databases.create(), databases.create()
+    tool(old, upgraded, role)
+    tool(NEW, upgraded, role)
+    tool(NEW, created, role)
+    assert databases.catalog(upgraded) == databases.catalog(created)
 
-    for release, url in zip((NEW, old), urls.values(), strict=True):
-        before = databases.dump(url)
-        tool(release, url, role)
-        assert databases.dump(url) == before
+    before = databases.dump(upgraded)
+    with pytest.raises(subprocess.CalledProcessError):
+        by_command(old, upgraded, role)
+    assert databases.dump(upgraded) == before

@@ -78,16 +78,17 @@ def test_all_work_of_the_killed_release_runs_once(old, shop):
         for fault in faults:
             fault.unlink()
 
-        shop.run(NEW, "migrate --check")
         shop.order("late")  # the old web process still accepts work
-        earlier_requests = list(shop.responses)
-        shop.start(NEW, "web", "worker")
     # No request is in progress now. One under `once` would rightly become an incident.
     processes["web"].kill()
     del shop.urls[old]
 
-    for earlier in earlier_requests:
+    shop.run(NEW, "migrate")
+    shop.start(NEW, "web", "worker")
+    for earlier in list(shop.responses):
         shop.post(*earlier)
+    for customer in ("steady", *BLOCKED):
+        shop.order(customer)
     cards = shop.read_dashboard(NEW, "incidents")["incidents"]
     (id,) = (card["id"] for card in cards if card["kind"] == "conflict")
     shop.run(NEW, f"incidents resolve {id} retry --reason=rehearsal")

@@ -11,6 +11,7 @@ down_revision = None
 
 def upgrade() -> None:
     upgrade_landed(version=1)  # add role="…" if the service does not connect as the owner
+    upgrade_landed(version=4)
     op.create_table(
         "accounts",
         sa.Column("id", sa.Integer, primary_key=True),
