@@ -25,6 +25,7 @@ from sqlalchemy.exc import OperationalError
 from landed._internal.keys import get_encryption_keys
 from landed.db.connection import connect_separately
 from landed.db.deadlines import Deadline, server_of
+from landed.db.hazards import check_hazards
 from landed.db.journal import is_locked, warn_about_journal
 from landed.db.migrations import (
     TableSet,
@@ -127,9 +128,11 @@ def ensure_tables(conn: Connection, *, auto_migrate: bool, is_inline: bool) -> N
     if conn.dialect.name == "sqlite":
         _take_write_lock(conn)
     if is_inline or conn.dialect.name != "postgresql":
+        check_hazards(conn)
         prepare(conn)
         warn_about_journal(conn)  # an application that has only `run` has no other startup
         return
+    check_hazards(conn)
     check_privileges(conn, TABLES)  # without them, reading the version would fail
     if read_version(conn, TABLES) >= TABLES.newest or not auto_migrate:
         check_tables(conn)

@@ -1,2 +1,6 @@
 -- Schema version 4. Earlier releases would misread its encrypted responses, so they must not start on it.
+
+-- A generated migration that would drop Landed's tables fails because of this view, and is rolled back.
+CREATE OR REPLACE VIEW landed.landed_tables_must_not_be_dropped AS SELECT 1 AS guard FROM landed.landed_markers WHERE false;
+
 INSERT INTO landed.landed_migrations (tables, version, oldest_compatible) VALUES ('core', 4, 4) ON CONFLICT DO NOTHING;
