@@ -2,7 +2,7 @@
 
 from contextlib import suppress
 from datetime import timedelta
-from uuid import uuid4
+from uuid import UUID, uuid4
 
 import httpx
 import pytest
@@ -80,3 +80,33 @@ async def test_an_own_key_is_refused_as_not_sent_and_a_generated_one_is_replaced
         (incident,) = (await request(app, "incidents")).json()["incidents"]
     assert {request.headers["idempotency-key"] for request in sent} == expected
     assert 'on_unknown="retry"' in incident["error"]["text"]
+
+
+@pytest.mark.parametrize("client", ["stripe", "recorded"])
+@pytest.mark.parametrize("is_argument", [False, True])
+async def test_a_uuid_among_the_arguments_is_the_applications_own_key(app, client, is_argument):
+    sent = []
+    provider = fake_api(
+        lambda request: sent.append(request) or httpx.Response(200, json={}), idempotency_ttl=DAY
+    )
+    http = provider.record(requests.Session(), strict=False)
+
+    def recorded(api, refund: UUID):
+        http.post(
+            provider.url, headers={"idempotency-key": str(refund if is_argument else uuid4())}
+        )
+
+    def with_stripe(api, refund: UUID):
+        api.stripe.v1.refunds.create({}, {"idempotency_key": str(refund)} if is_argument else {})
+
+    if client == "recorded":
+        effect = app.landed.effect(provider, key="{refund}", via=http)(recorded)
+    else:
+        stripe = Stripe.api(key="sk_test")
+        stripe.transport = provider.transport
+        effect = app.landed.effect(stripe, key="{refund}")(with_stripe)
+    async with app:
+        enqueued = app.enqueue(effect, uuid4())
+        await app.work()
+        state = (await effect.get(enqueued)).state
+    assert (state, len(sent)) == (("parked", 0) if is_argument else ("confirmed", 1))

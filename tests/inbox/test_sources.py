@@ -553,7 +553,7 @@ async def test_a_cloudevents_source_handles_the_payloads_of_one_partition_key_in
 # --- Test events
 
 _MARKED = {
-    Stripe: ({"livemode": False}, "evt_1", {}),
+    Stripe: ({"livemode": False, "account": "acct_1"}, "evt_1", {}),
     Paddle: ({}, "ntfsimevt_1", {}),
     Shopify: ({"test": True}, "1", {}),
     "Shopify's button": ({}, "1", {"x-shopify-test": "true"}),
@@ -590,6 +590,45 @@ async def test_a_live_event_at_a_test_source_is_quarantined_with_the_fix(app_db:
         await shop.send("live", "paid", {}, livemode=True)
         (incident,) = await shop.incidents()
         assert (shop.notes(), 'Set mode="live"' in incident["error"]["text"]) == (["test"], True)
+
+
+@on_sqlite
+@pytest.mark.parametrize("place", ["IN_API_KEY", "STRIPE_API_KEY", "api_key=", "Stripe.api"])
+@pytest.mark.parametrize(
+    ("key", "handled"), [("rk_test_x", ["test", "live"]), ("sk_live_x", ["live"])]
+)
+async def test_the_api_key_decides_whether_stripes_test_events_are_handled(
+    app_db: AppDb, monkeypatch: pytest.MonkeyPatch, place: str, key: str, handled: list[str]
+) -> None:
+    if place.isupper():
+        monkeypatch.setenv(place, key)
+    shop = Shop(app_db, Stripe(SECRET, api_key=key if place == "api_key=" else None))
+    shop.on("paid")
+    if place == "Stripe.api":
+
+        @shop.landed.effect(Stripe.api(key), key=None)
+        def refund(api):
+            return api.post("/v1/refunds")
+
+    async with shop:
+        await shop.send("test", "paid", {}, livemode=False)
+        await shop.send("live", "paid", {}, livemode=True)
+        assert (shop.notes(), await shop.incidents()) == (handled, [])
+
+
+async def test_a_test_event_without_a_key_or_a_mode_waits_for_the_mode(
+    app_db: AppDb, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    shop = Shop(app_db, Stripe(SECRET))
+    shop.on("paid")
+    async with shop:
+        await shop.send("unhandled", "viewed", {}, livemode=False)
+        await shop.send("test", "paid", {}, livemode=False)
+        (incident,) = await shop.incidents()
+        assert (shop.notes(), "IN_WEBHOOK_MODE=test" in incident["error"]["text"]) == ([], True)
+        monkeypatch.setenv("IN_WEBHOOK_MODE", "test")
+        assert await shop.resolve(incident, "release") == 200
+        assert (shop.notes(), await shop.incidents()) == (["test"], [])
 
 
 def test_an_invalid_name_or_mode_of_a_provider_is_rejected() -> None:

@@ -30,6 +30,7 @@ from landed._internal.errors import ConfigurationError
 from landed._internal.fingerprint import Json, canonical_json, parse_json
 from landed._internal.signing_keys import SigningKey, check_secret
 from landed._internal.task_errors import InvalidOptionError
+from landed._internal.url_logging import masking_logged_urls
 from landed.effects.network.transport import (
     BufferingTransport,
     ConnectionPools,
@@ -370,7 +371,8 @@ class HttpSink:
         # After a pause, another worker may already have delivered later messages of the same key.
         until_ms = self._clock.monotonic_ms() + self._timeout_s * 1000
         SendDeadline(self._clock, until_ms).enforce(request, is_async=True)
-        response = await self._client.send(request, stream=True)  # only the status counts
+        with masking_logged_urls():
+            response = await self._client.send(request, stream=True)  # only the status counts
         status = response.status_code
         if 200 <= status < 300:
             return Delivered({"status": status})

@@ -42,10 +42,15 @@ _CLOUD_SERVICES: Final = frozenset({"168.63.129.16", "192.0.0.192"})
 """Azure's host agent and Oracle's older metadata service, which ``is_global`` may not exclude."""
 
 
-def pin_public_address(request: httpx.Request) -> httpx.Request:
+class PrivateAddressError(httpx.ConnectError):
+    """An API that has neither a URL nor ``public_only=`` was asked to connect to a private address."""
+
+
+def pin_public_address(request: httpx.Request, *, is_declared: bool = True) -> httpx.Request:
     """Return a copy of the request that connects to a public IP address of its host.
 
     The name is resolved once, so that a second DNS response cannot point elsewhere. This blocks.
+    ``is_declared`` means that the application has passed ``public_only=True``.
 
     Raises:
         httpx.ConnectError: The host cannot be resolved, or one of its addresses is not public.
@@ -62,9 +67,14 @@ def pin_public_address(request: httpx.Request) -> httpx.Request:
         raise httpx.ConnectError(f"The host {name} cannot be resolved: {e}") from e
     addresses = [str(entry[4][0]) for entry in entries]
     if private_addresses := [address for address in addresses if not is_public(address)]:
-        raise httpx.ConnectError(
-            f"The host {name} resolves to {', '.join(private_addresses)}, which is not public. "
-            "public_only=True allows only public addresses."
+        problem = (
+            f"The host {name} resolves to {', '.join(private_addresses)}, which is not public."
+        )
+        if is_declared:
+            raise httpx.ConnectError(f"{problem} public_only=True allows only public addresses.")
+        raise PrivateAddressError(
+            f"{problem} For your own service, use Api(name, url) or Api(name, public_only=False). "
+            "If your users supply the URLs, use public_only=True."
         )
     return httpx.Request(
         request.method,
@@ -73,6 +83,16 @@ def pin_public_address(request: httpx.Request) -> httpx.Request:
         stream=request.stream,
         extensions={**request.extensions, "sni_hostname": name},
     )
+
+
+def _reject_private_address(request: httpx.Request) -> None:
+    """Raise ``PrivateAddressError`` if the host resolves to one here. A proxy may know further names."""
+    try:
+        pin_public_address(request, is_declared=False)
+    except PrivateAddressError:
+        raise
+    except httpx.TransportError:
+        return
 
 
 def is_public(address: str) -> bool:
@@ -450,7 +470,8 @@ class BufferingTransport(httpx.BaseTransport, httpx.AsyncBaseTransport):
         pools: The connections. Closing this transport leaves them open.
         reuse: Whether a connection may be kept for later requests.
         max_response_bytes: The limit for a body, compressed or not. Above it, the response is unreadable.
-        public_only: Connect only to public IP addresses.
+        public_only: Whether to connect only to public IP addresses. ``None`` does so too, but raises
+            ``PrivateAddressError``, and leaves the connection to a proxy or a custom transport.
         fake: A transport that replaces the network.
         deadline: It is given the connection of a blocking request, which may be a reused one.
     """
@@ -461,15 +482,17 @@ class BufferingTransport(httpx.BaseTransport, httpx.AsyncBaseTransport):
         *,
         reuse: bool,
         max_response_bytes: int,
-        public_only: bool = False,
+        public_only: bool | None = False,
         fake: Any = None,
         deadline: SendDeadline | None = None,
     ) -> None:
         self._deadline = deadline
         self._pools = pools
-        self._reuse = reuse and not public_only  # host names would share a pinned connection
+        is_guarded = public_only is not False
+        self._reuse = reuse and not is_guarded  # host names would share a pinned connection
         self._limit = max_response_bytes
-        self._is_pinned = public_only and fake is None
+        self._is_pinned = is_guarded and fake is None
+        self._is_declared = bool(public_only)
         self._fake = fake
 
     def handle_request(self, request: httpx.Request) -> httpx.Response:
@@ -519,12 +542,16 @@ class BufferingTransport(httpx.BaseTransport, httpx.AsyncBaseTransport):
                 yield transport
 
     def _pin(self, request: httpx.Request) -> httpx.Request:
-        if self._pools.proxy_for(request.url):
+        has_proxy = self._pools.proxy_for(request.url)
+        if not self._is_declared and (has_proxy or self._pools.transport is not None):
+            _reject_private_address(request)
+            return request
+        if has_proxy:
             raise httpx.ConnectError(
                 "public_only=True cannot be enforced through a proxy. Let the proxy check the "
                 "addresses and remove the option, or pass trust_env=False."
             )
-        return pin_public_address(request)
+        return pin_public_address(request, is_declared=self._is_declared)
 
     def _decode(self, response: httpx.Response, body: bytes) -> httpx.Response:
         """Return a decompressed copy of the response. httpx would decompress it without a limit."""
