@@ -42,7 +42,8 @@ def _restore(
     is_lossless: Annotated[
         bool,
         typer.Option(
-            "--nothing-lost", help="No committed transaction was lost, as after pg_upgrade."
+            "--nothing-lost",
+            help="No committed transaction was lost, as after pg_upgrade or a power cut.",
         ),
     ] = False,
     backup_time: Annotated[

@@ -24,6 +24,7 @@ from sqlalchemy.types import TypeEngine
 from landed._internal.errors import UnsafeFileError
 from landed._internal.side_files import open_side_file
 from landed.db.connection import AppConnection, AppContext, is_postgres
+from landed.db.crashes import RECOVERED_US, identify_file
 from landed.db.statements import NUMBER, TEXT
 from landed.db.tables import lineage
 
@@ -47,6 +48,8 @@ class Restore(Struct, frozen=True, kw_only=True):
     """Whether ``copied_until`` is the time of the last commit that survived."""
     had_synchronous_standby: bool = False
     """Whether the failover may have lost nothing. Only an operator can state that."""
+    is_crash: bool = False
+    """Whether it only counts as a failover, because a restored disk snapshot looks like this crash."""
 
 
 def decode_restores(stored: str) -> tuple[Restore, ...]:
@@ -68,11 +71,11 @@ def _read_stored(conn: Connection) -> str:
     return conn.scalar(select(lineage.c.restores)) or "[]"
 
 
-# --- The identity of a PostgreSQL database
+# --- The identity of a database
 
 
 class DatabaseIdentity(Struct, frozen=True, kw_only=True):
-    """The values that identify a PostgreSQL database. A value that cannot be read is ``None``."""
+    """The values that identify a database. A value that cannot be read is ``None``."""
 
     server: str | None = None
     """The start time of the server, and the object id of a table."""
@@ -83,6 +86,8 @@ class DatabaseIdentity(Struct, frozen=True, kw_only=True):
     """Changes when a standby is promoted, and at the end of a point-in-time recovery."""
     has_synchronous_standby: bool = False
     """It is stored, because a promoted standby may no longer have its primary's setting."""
+    file: str | None = None
+    """On SQLite, the result of ``identify_file``."""
 
 
 _STARTED: Final = "extract(epoch FROM pg_catalog.pg_postmaster_start_time())"
@@ -108,7 +113,8 @@ def read_identity(
 ) -> DatabaseIdentity:
     """Return the database's identity. It equals ``stored`` if the server and its setting have not changed."""
     if not is_postgres(conn.dialect):
-        return DatabaseIdentity()
+        path = _read_path(conn)
+        return DatabaseIdentity(file=identify_file(path) if path else None)
     columns = (
         literal_column(_SERVER, Text).label("server"),
         literal_column(_OBJECTS, Text).label("objects"),
@@ -141,6 +147,16 @@ def read_last_streamed_us(conn: Connection, marked_at: int) -> tuple[int, int] |
     if replayed_us is None:  # it was restarted after a checkpoint, and no commit followed
         return marked_at, max(marked_at, _read_optional(conn, f"({_STARTED} * 1000000)::bigint"))
     return replayed_us, replayed_us
+
+
+def read_recovered_us(conn: Connection) -> int:
+    """Return when PostgreSQL has last recovered from a crash, or 0 if that cannot be read."""
+    return _read_optional(conn, RECOVERED_US) or 0
+
+
+def _read_path(conn: Connection) -> str | None:
+    query = "SELECT file FROM pragma_database_list WHERE name = 'main'"
+    return conn.exec_driver_sql(query).scalar()
 
 
 def _read_optional(conn: Connection, expression: str) -> Any:
@@ -214,9 +230,7 @@ def sidecar_of(conn: Connection) -> str | None:
     """Return the path of a SQLite database's sidecar file, or ``None`` if it cannot have one."""
     if is_postgres(conn.dialect):
         return None
-    path = conn.exec_driver_sql(
-        "SELECT file FROM pragma_database_list WHERE name = 'main'"
-    ).scalar()
+    path = _read_path(conn)
     if not path or not os.access(Path(path).parent, os.W_OK):
         return None
     with suppress(OSError):

@@ -117,13 +117,18 @@ def dismiss(db: AppConnection, action: Action) -> RestoreHistory:
 
     def work() -> tuple[Details, Details]:
         row = restore_detection.lock_row(db)
-        is_detected = lineage.has_pending(row.restores)
-        if is_detected:
-            history = lineage.decode_restores(row.restores)
-            _store_and_close_incident(
-                db, action, [restore for restore in history if not restore.is_pending]
-            )
-        return {"is_paused": is_detected}, {"is_paused": False}
+        history = lineage.decode_restores(row.restores)
+        # Once a worker has run after a crash, effects may have been sent with that restore's keys.
+        dismissed = [
+            restore
+            for restore in history
+            if restore.is_pending or (restore.is_crash and restore.at > row.marked_at)
+        ]
+        if dismissed:
+            _store_and_close_incident(db, action, [r for r in history if r not in dismissed])
+            subjects = [restore_detection.subject_of(restore) for restore in dismissed]
+            incidents.close_subjects(db, subjects, by=action.actor, note=action.reason)
+        return {"is_paused": bool(dismissed)}, {"is_paused": False}
 
     result = perform(db, action, "database.nothing_lost", restore_detection.SUBJECT, work)
     return RestoreHistory(lineage.read_restores(db.conn), state, result)

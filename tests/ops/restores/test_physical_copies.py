@@ -1,15 +1,22 @@
-"""Physical copies of PostgreSQL, used by an unprivileged role."""
+"""Physical copies of a database. PostgreSQL is used by an unprivileged role."""
 
 from __future__ import annotations
 
+import asyncio
+import re
+import shutil
 from contextlib import ExitStack
+from types import SimpleNamespace
 
 import pytest
-from sqlalchemy import create_engine
+from sqlalchemy import create_engine, select
 
 from landed.cli.app import run
 from tests.ops.restores.servers import Servers
 from tests.ops.restores.shop import Shop, command, listed_incidents
+from tests.support.internals import tables
+from tests.support.sample_app import until
+from tests.support.sqlite import wal_url
 
 pytestmark = pytest.mark.slow
 
@@ -124,12 +131,65 @@ async def test_effects_enqueued_between_a_failover_and_its_detection_run_without
 
 
 @pytest.mark.parametrize("is_managed", [False, True])
-async def test_a_postgres_crash_is_not_mistaken_for_a_restore(provider, is_managed):
+@pytest.mark.parametrize("restart", ["clean", "witnessed crash", "dismissed crash"])
+async def test_a_postgres_restart_is_not_mistaken_for_a_restore(provider, is_managed, restart):
     with ExitStack() as stack:
         servers = Servers(stack, is_managed=is_managed)
         async with Shop(servers.url, provider) as shop:
             await shop.work()
             await shop.order("a")
-        servers.old.crash()
-        servers.old.start()
+            servers.old.shut_down() if restart == "clean" else servers.old.crash()
+            servers.old.start()
+            if restart == "witnessed crash":
+                shop.landed.runtime.engine.dispose()
+                await shop.work("handle")
+        if restart == "dismissed crash":
+            command(servers.url, "--nothing-lost", "--yes")
         assert await assert_recovered(servers, provider) == {}
+        assert listed_incidents(servers.url) == []
+
+
+@pytest.mark.parametrize("is_declared_lossless", [False, True])
+async def test_a_postgres_snapshot_repeats_nothing_without_the_restore_command(
+    provider, monkeypatch, is_declared_lossless
+):
+    monkeypatch.setenv("LANDED_LOSSLESS_FAILOVER", str(is_declared_lossless))
+    with ExitStack() as stack:
+        servers = Servers(stack, is_managed=False)
+        async with Shop(servers.url, provider) as shop:
+            await shop.order("a")
+            servers.new.copy(servers.old)
+            await shop.order("lost")
+            await shop.work()
+        (servers.data / "standby.signal").unlink()  # it then recovers as after a crash
+        servers.replace_old()
+        assert await assert_recovered(servers, provider) == {"unknown_outcome": 3}
+        assert all("snapshot" in one["description"] for one in listed_incidents(servers.url))
+
+
+@pytest.mark.parametrize("is_running", [False, True])
+async def test_a_copy_of_a_sqlite_folder_is_a_snapshot_if_a_worker_was_running(
+    provider, tmp_path, is_running
+):
+    live, copy = tmp_path / "live", tmp_path / "copy"
+    live.mkdir()
+    async with Shop(wal_url(live / "app.db"), provider) as shop:
+        worker = shop.landed.worker(queues=["handle"])
+        running = asyncio.create_task(worker.run())
+        await until(lambda: shop.rows(select(tables.workers)))
+        await shop.order("a")
+        if is_running:
+            with shop.engine.connect() as conn:
+                conn.exec_driver_sql(f"VACUUM INTO '{tmp_path / 'app.db'}'")
+            copy.mkdir()
+            (tmp_path / "app.db").rename(copy / "app.db")
+            (copy / "app.db-landed").write_text(
+                re.sub(r'"marks":\d+', '"marks":0', (live / "app.db-landed").read_text())
+            )
+            await shop.work()
+        worker.stop()
+        await running
+    if not is_running:
+        shutil.copytree(live, copy)
+    moved = SimpleNamespace(url=wal_url(copy / "app.db"))
+    assert await assert_recovered(moved, provider) == ({"unknown_outcome": 3} if is_running else {})
