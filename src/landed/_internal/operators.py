@@ -20,7 +20,7 @@ class Operator:
     Attributes:
         name: Identifies the user in the audit log, such as an email address.
         read_only: The user can search and read, as support staff need to. Every action, and every request
-            for a payload, gets a 403. Keys and error messages stay visible. It is a keyword argument.
+            for a payload, gets a 403. Keys stay visible, and of an error only its type and place. It is a keyword argument.
 
     Raises:
         ValueError: ``name`` is blank or is not a string.

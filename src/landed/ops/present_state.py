@@ -18,6 +18,7 @@ from landed.effects.rules.states import EffectState
 from landed.effects.store import ordering
 from landed.effects.store.next_step import NextStep, can_look_up, next_step
 from landed.effects.store.records import EffectView, effect_queue
+from landed.ops.error_texts import show_error
 from landed.worker.store import pauses, subscriptions
 from landed.worker.store.blocking import HAS_PREDECESSOR
 from landed.worker.store.tasks import task_path_of
@@ -64,7 +65,9 @@ class StateReader:
         name = task_path_of(entry["kind"], entry["type"]) or subscriptions.display_name(
             entry["function"]
         )
-        error = entry["last_error"] or (format_response(attempts[-1]) if attempts else "")
+        error = show_error(entry["last_error"]) or (
+            format_response(attempts[-1]) if attempts else ""
+        )
         if entry["last_error"] and entry["error_location"]:
             error += f" ({entry['error_location']})"
         state = "retrying" if error else "waiting"
@@ -186,7 +189,9 @@ _STEP_TEXT: Final = {
 
 def format_response(attempt: RowMapping) -> str:
     """Return an attempt's status and error."""
-    error = attempt["error"] and add_location(attempt["error"], attempt["error_location"])
+    error = attempt["error"] and add_location(
+        show_error(attempt["error"]), attempt["error_location"]
+    )
     return " ".join(filter(None, (attempt["response_code"], attempt["error_code"], error)))
 
 

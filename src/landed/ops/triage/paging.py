@@ -16,6 +16,7 @@ import msgspec
 from landed._internal.config import prepare_error
 from landed.db.connection import AppConnection
 from landed.db.database import Database
+from landed.ops.error_texts import hiding_messages
 from landed.ops.triage import unknown_requests
 from landed.ops.triage.incidents import IncidentList, Json
 from landed.outbox.publisher import Publisher
@@ -119,6 +120,7 @@ class _PageSink:
         pass
 
 
+@hiding_messages()
 def _describe(db: AppConnection, page: alerts.Page) -> Json | None:
     """Return a page's newest incident as a hook receives it, or ``None`` if that has closed."""
     newest, *others = page.incident_ids
