@@ -89,51 +89,23 @@ class ServerTime:
 
 
 STEP_US: Final = 1_000_000
-"""If the wall clock lags the monotonic clock by more than this, it was set back. A smaller lag is drift."""
+"""If the wall clock goes back by more than this, it was set. Less is a correction of drift."""
 
 
-class NonDecreasingClock:
-    """A thread-safe wall clock that never goes back.
+class SteadyClock:
+    """A thread-safe wall clock that stands still during a small correction, and follows a larger one."""
 
-    If the system clock is set back, this clock advances with the monotonic clock. Otherwise,
-    scheduled work would stall until the system clock caught up.
-    """
-
-    __slots__ = ("_anchor_ms", "_anchor_us", "_clock", "_last_us", "_lock")
+    __slots__ = ("_clock", "_last_us", "_lock")
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
         self._lock = PerProcess(threading.Lock)
-        self._anchor_us = int(clock.wall_ms()) * 1000
-        self._last_us = self._anchor_us
-        self._anchor_ms = clock.monotonic_ms()
+        self._last_us = 0
 
     def now_us(self) -> int:
-        """Return the current time in Unix microseconds.
-
-        The result never decreases between calls.
-        """
+        """Return the current time in Unix microseconds."""
         with self._lock.get():
             wall_us = int(self._clock.wall_ms()) * 1000
-            elapsed_ms = self._clock.monotonic_ms() - self._anchor_ms
-            expected_us = self._anchor_us + int(elapsed_ms * 1000)
-            if wall_us >= expected_us - STEP_US:
-                self._last_us = max(self._last_us, wall_us)
-                self._anchor_us = self._last_us
-                self._anchor_ms = self._clock.monotonic_ms()
-            else:
-                self._last_us = max(self._last_us, expected_us)
+            if not self._last_us - STEP_US <= wall_us < self._last_us:
+                self._last_us = wall_us
             return self._last_us
-
-    def advance_to(self, stored_us: int) -> int:
-        """Advance the clock to ``stored_us``, a Unix time in microseconds, if the clock is behind.
-
-        Return how many microseconds the clock was advanced.
-        """
-        behind_us = stored_us - self.now_us()
-        if behind_us > 0:
-            with self._lock.get():
-                self._last_us = max(stored_us, self._last_us)
-                self._anchor_us = self._last_us
-                self._anchor_ms = self._clock.monotonic_ms()
-        return max(0, behind_us)

@@ -31,6 +31,11 @@ class IncreasingIds:
         self._lock = PerProcess(threading.Lock)
         self._last = 0
 
+    def continue_after(self, id: UUID) -> None:
+        """Make all later ids greater than another process's id."""
+        with self._lock.get():
+            self._last = max(self._last, ((id.int >> 80) + 1 << _SEQUENCE_BITS))
+
     def next_id(self, now_ms: int) -> UUID:
         """Return a new id for a Unix time in milliseconds, or for the last id's time if that is later."""
         with self._lock.get():

@@ -1,13 +1,8 @@
-"""The latest stored time, from which a new process continues on SQLite.
-
-If the host's clock were set back, an expired idempotency key would otherwise look recent enough to
-retry, and a killed worker's leases would last for hours. PostgreSQL uses the server's clock instead.
-"""
+"""The latest stored time. It shows that a worker is running, and that a clock was set back."""
 
 from __future__ import annotations
 
 from typing import Final
-from uuid import UUID
 
 from sqlalchemy import Connection, func, select
 
@@ -19,37 +14,25 @@ NEWEST: Final = "newest_us"
 
 
 def save_clock(db: AppConnection) -> None:
-    """Save the current time in the database, so that timestamps do not go back after a restart.
-
-    Workers call this every few seconds.
-    """
-    now_us = db.now_us()
-    key_values.write(db.conn, NEWEST, str(max(now_us, _read_saved_us(db.conn))))
+    """Store the current time. Workers call this every few seconds."""
+    key_values.write(db.conn, NEWEST, str(db.now_us()))
 
 
-def resume_clock(db: AppConnection) -> int:
-    """Advance this process's clock to the latest time stored in a SQLite database, if behind.
+def read_saved_us(conn: Connection) -> int:
+    """Return the time that a worker stored last, or 0 if none has run."""
+    return int(key_values.read(conn, NEWEST) or 0)
 
-    Return how many microseconds the clock was advanced. On PostgreSQL, do nothing and return 0.
-    """
+
+def resume_ids(db: AppConnection) -> None:
+    """Make this process's ids follow those in a SQLite database, even if the host's clock was set back."""
     if is_postgres(db.conn.dialect):
-        return 0
-    # The ids are version 7 UUIDs, so the primary key index gives the latest time.
+        return
     id_columns = (
         receipts.c.receipt_id,
         tasks.c.task_id,
         finished_tasks.c.task_id,
         effects.c.effect_id,
     )
-    newest_ids = [db.conn.execute(select(func.max(column))).scalar() for column in id_columns]
-    creation_times_us = [_creation_time_us(id) for id in newest_ids if id is not None]
-    stored_us = max([_read_saved_us(db.conn), *creation_times_us])
-    return db.context.advance_clock_to(stored_us)
-
-
-def _read_saved_us(conn: Connection) -> int:
-    return int(key_values.read(conn, NEWEST) or 0)
-
-
-def _creation_time_us(id: UUID) -> int:
-    return (id.int >> 80) * 1000
+    for column in id_columns:
+        if (newest_id := db.conn.scalar(select(func.max(column)))) is not None:
+            db.context.ids.continue_after(newest_id)
