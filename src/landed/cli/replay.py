@@ -110,6 +110,13 @@ def _replay(
         str | None, typer.Option("--type", metavar="TYPE", help="Only events of this type.")
     ] = None,
     handler: Annotated[str | None, typer.Option(metavar="NAME", help="Only this handler.")] = None,
+    allows_new_keys: Annotated[
+        bool,
+        typer.Option(
+            "--allow-new-keys",
+            help="Let a handler enqueue a job or an effect under another key than in its first run.",
+        ),
+    ] = False,
     approved_by: ApproverOption = None,
     rate: RateOption = None,
     manifest: ManifestOption = None,
@@ -120,9 +127,9 @@ def _replay(
     """Pass retained events to their handlers again, for example after a fix.
 
     Workers run the handlers, which write their own rows again. Effects, jobs and messages that
-    exist are not repeated, so you can interrupt this command and run it again. A range beyond
-    retention is rejected. The exit code is 1 if an event of the manifest is missing, or if
-    retention deleted an event during the run.
+    exist are not repeated, so you can interrupt this command and run it again. A handler that would
+    repeat one under a new key is held with an incident. A range beyond retention is rejected.
+    The exit code is 1 if an event of the manifest is missing, or if retention deleted an event during the run.
 
     Example: landed replay stripe --since 2026-05-03T04:00Z --dry-run --app shop:landed
 
@@ -146,11 +153,16 @@ def _replay(
         names = ", ".join(sorted(set(map(display_name, handler_names))))
         raise ConfigurationError(f"{source} has no handler {handler}. Its handlers are: {names}.")
     since_us = parse_time(since, "--since")
-    # Ids have milliseconds, and the current one is included.
-    until_us = db.context.now_us() + 1000 if until is None else parse_time(until, "--until")
-    if since_us >= until_us:
+    until_us = None if until is None else parse_time(until, "--until")
+    if since_us >= (until_us or db.read_sync(lambda tx: tx.now_us())):
         raise ConfigurationError(f"--since {since} must be earlier than {until or 'now'}.")
-    selection = Selection(since_us=since_us, until_us=until_us, type=event_type, handler=handler)
+    selection = Selection(
+        since_us=since_us,
+        until_us=until_us,
+        type=event_type,
+        handler=handler,
+        allows_new_keys=allows_new_keys,
+    )
     return _execute(db, Replay(db, db.registry, source, selection), source, approval, manifest)
 
 
@@ -282,7 +294,7 @@ def _format_results(document: dict[str, Any], report: Report) -> Iterator[str]:
 
 
 def _format_end(document: dict[str, Any], run: Backfill | Replay) -> Iterator[str]:
-    from landed.ops.replays.retained import Replay, received_at
+    from landed.ops.replays.retained import Replay
 
     origin = document["origin"]
     yield (
@@ -293,7 +305,7 @@ def _format_end(document: dict[str, Any], run: Backfill | Replay) -> Iterator[st
     if document["is_complete"]:
         return
     if origin and isinstance(run, Replay):
-        since = received_at(run.items()[run.report.done]).isoformat(timespec="milliseconds")
+        since = run.find_rest_since().isoformat()
         yield f"Not finished. To continue, run the command again with --since {since}"
     else:
         yield "Not finished. Run the command again."

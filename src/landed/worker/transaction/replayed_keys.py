@@ -1,0 +1,83 @@
+"""The check that a replay does not repeat a job or an effect under a new key.
+
+A handler that inserts a row, and enqueues a payout with that row's id, gets another id in a replay.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable
+from typing import Final, Literal
+from uuid import UUID
+
+from sqlalchemy import Connection, select
+
+from landed._internal.task_errors import MisuseError
+from landed._internal.tenants import scoped, unscoped
+from landed.db.tables import effect_causes, effects, replays
+from landed.worker.store.tasks import all_tasks
+from landed.worker.transaction.sessions import Cause, Tx
+
+ORIGIN_PREFIX: Final = "replay:"
+DRY_RUN: Final = f"{ORIGIN_PREFIX}dry-run"
+"""The origin of a dry run that checks the keys. It has no row in ``replays``."""
+
+
+def check_replayed_key(
+    tx: Tx,
+    kind: Literal["job", "effect"],
+    function: str,
+    key: str,
+    *,
+    is_used: Callable[[], bool],
+) -> None:
+    """Raise ``MisuseError`` if a replay enqueues a new key in place of one that its event has enqueued.
+
+    A new key is further work once the run has repeated all of the event's earlier keys of that function.
+    ``key`` is scoped to its tenant, and ``is_used`` returns whether it exists.
+    """
+    cause = tx.cause
+    if cause.kind != "receipt" or not cause.origin.startswith(ORIGIN_PREFIX):
+        return
+    if function not in cause.unrepeated_keys:
+        read_keys = _read_job_keys if kind == "job" else _read_effect_keys
+        is_allowed = _allows_new_keys(tx.conn, cause.origin)
+        cause.unrepeated_keys[function] = (
+            set() if is_allowed else read_keys(tx.conn, cause, function)
+        )
+    earlier_keys = cause.unrepeated_keys[function]
+    if key in earlier_keys:
+        earlier_keys.remove(key)
+    elif earlier_keys and not is_used():
+        raise MisuseError(
+            f"This replay would run {function} again under the new key {unscoped(key)!r}. The event has "
+            f"already enqueued it as {unscoped(min(earlier_keys))!r}. Discard this run. If the new key "
+            "is really other work, then repeat `landed replay` with --allow-new-keys."
+        )
+
+
+def _allows_new_keys(conn: Connection, origin: str) -> bool:
+    if origin == DRY_RUN:
+        return False
+    is_of_origin = replays.c.replay_id == UUID(origin.removeprefix(ORIGIN_PREFIX))
+    selection = conn.scalar(select(replays.c.input).where(is_of_origin))
+    return bool(json.loads(selection or "{}").get("allows_new_keys"))
+
+
+def _read_job_keys(conn: Connection, cause: Cause, function: str) -> set[str]:
+    row = all_tasks.c
+    is_own = row.cause_digest == cause.digest, row.kind == "job", row.function == function
+    return {key or "" for key in conn.scalars(select(row.key).where(*is_own))}
+
+
+def _read_effect_keys(conn: Connection, cause: Cause, function: str) -> set[str]:
+    query = (
+        select(*effects.c["effect_key", "tenant"])
+        .join(effect_causes, effect_causes.c.effect_id == effects.c.effect_id)
+        .where(
+            effect_causes.c.cause_kind == cause.kind,
+            effect_causes.c.cause_id == cause.id,
+            effects.c.function == function,
+        )
+    )
+    return {scoped(key or "", tenant) for key, tenant in conn.execute(query)}
