@@ -73,6 +73,7 @@ async def test_no_log_line_has_the_secret_of_a_url(app, remote, caplog, client):
         with app.sessions.begin() as db:
             outbox.publish(db, "placed", {}) if client == "outbox" else effect.later(db, 1)
         await app.work()
+        await outbox.sink.close()
     async with httpx.AsyncClient() as own:
         await own.post(f"{remote.url.rstrip('/')}/of-the-application", json={})
     lines = [one.getMessage() for one in caplog.records if "sqlite" not in one.name]

@@ -160,7 +160,9 @@ async def test_a_quoted_cause_loses_lines_that_have_no_label(app_db, module, nam
     async with bank:
         bank.enqueue(save, 7)
         await bank.check(1)
-        assert bank.alerts[0]["error"]["text"] == "RuntimeError: no country\nAsk the payee."
+        assert (await bank.incidents())[0]["error"][
+            "text"
+        ] == "RuntimeError: no country\nAsk the payee."
 
         # 0.2.0 stored whole errors.
         whole = f"IntegrityError: no country\nDETAIL:  Failing row contains ({IBAN}, null)."

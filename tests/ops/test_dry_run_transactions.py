@@ -23,8 +23,8 @@ from tests.support.sample_app import SampleApp, until
 
 REJECTED = "A dry run cannot enqueue or change work in another transaction"
 CALLS = {
-    "later": lambda app, db: app.ship.later(db, 2),
-    "later_many": lambda app, db: app.ship.later_many(db, [(2,)]),
+    "later": lambda app, db: app.remind.later(db, 2),
+    "later_many": lambda app, db: app.remind.later_many(db, [(2,)]),
     "cancel": lambda app, db: app.ship.cancel(db, 1),
     "reschedule": lambda app, db: app.ship.reschedule(db, 1, after=5),
     "effect": lambda app, db: app.charge.later(db, 2),
@@ -44,6 +44,9 @@ class Shop(SampleApp):
         @self.landed.job(atomic=False, key="{order}")
         def ship(order: int) -> None: ...
 
+        @self.landed.job(atomic=False, key="{order}")
+        def remind(order: int) -> None: ...
+
         @self.landed.effect(self.api, key="{order}")
         async def charge(api: Any, order: int) -> None:
             await api.post(f"/{order}")
@@ -60,7 +63,7 @@ class Shop(SampleApp):
             else:
                 await self.in_dry_run(db)
 
-        self.ship, self.charge = ship, charge
+        self.ship, self.remind, self.charge = ship, remind, charge
         self.stripe.on("paid", name="paid")(paid_async if driver else paid)
 
     async def __aenter__(self) -> Self:
@@ -169,10 +172,10 @@ async def test_the_command_reports_the_rejection_and_a_real_replay_enqueues(
         app.in_dry_run = lambda _db: app.enqueue(app.ship, 2)
         replay = ["replay", "stripe", "--since", "2020-01-01T00:00Z", "--app", "dry_shop:landed"]
         assert await asyncio.to_thread(run, [*replay, "--dry-run"]) == 1
-        assert (REJECTED in capsys.readouterr().out, await app.ship.get(2)) == (True, None)
+        assert (REJECTED in capsys.readouterr().out, await app.remind.get(2)) == (True, None)
         assert await asyncio.to_thread(run, [*replay, "--approved-by", "ann", "--rate", "99"]) == 0
         await app.work()
-        assert (await app.ship.get(2)).state == "done"
+        assert (await app.remind.get(2)).state == "done"
 
 
 DJANGO_SETUP = """

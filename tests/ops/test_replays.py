@@ -189,6 +189,7 @@ async def test_a_replay_uses_the_fixed_handler_and_repeats_no_effect(shop: Shop)
         assert (len(shop.notes()), shop.charged()) == (4, ["1", "2"])
 
         shop.prefix = "fixed-"
+        replay += ("--allow-new-keys",)
         _, foreseen = await shop.json(*replay, "--dry-run")
         assert (foreseen["effects"], len(shop.notes())) == (["charge/fixed-1", "charge/fixed-2"], 4)
         _, report = await shop.json(*replay, *APPROVED)
@@ -352,7 +353,7 @@ async def test_a_dry_run_executes_no_command_of_an_aggregate(shop: Shop, driver)
     async with shop:
         await shop.handle(1)
         shop.prefix = "fixed-"
-        _, foreseen = await shop.json("replay", "stripe", *SINCE, "--dry-run")
+        _, foreseen = await shop.json("replay", "stripe", *SINCE, "--dry-run", "--allow-new-keys")
         assert len(await store.history(card)) == 1
     assert ["A dry run cannot execute a command" in one for one in foreseen["failures"]] == [True]
 

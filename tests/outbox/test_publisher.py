@@ -190,7 +190,7 @@ def test_an_alert_is_retried_for_a_failing_sink_without_duplicates_for_a_healthy
             make_due(made)
             once(loop)
     assert (len(well), len(ill)) == (1, 3)
-    assert "no route" in json.dumps(well[0])
+    assert well[0] == ill[0] | {"version": well[0]["version"]}
 
 
 @pytest.mark.parametrize(("outage_s", "count"), [(180, 0), (240, 1)])

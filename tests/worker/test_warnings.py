@@ -37,7 +37,7 @@ async def test_a_clock_that_is_behind_the_newest_record_is_logged(app_db, caplog
         async with SampleApp(app_db) as app:
             assert await app.deliver("paid", {"id": "a"}) < 300
     async with SampleApp(app_db):
-        assert count_warnings(caplog, "behind the newest record") == 1
+        assert count_warnings(caplog, "The clock was set back") == 1
 
 
 async def test_a_failure_that_cannot_be_stored_is_logged(app_db, caplog):
