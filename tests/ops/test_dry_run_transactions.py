@@ -169,7 +169,7 @@ async def test_the_command_reports_the_rejection_and_a_real_replay_enqueues(
     async with Shop(app_db) as app:
         module = SimpleNamespace(landed=app.landed, __spec__=None, __name__="dry_shop")
         monkeypatch.setitem(sys.modules, "dry_shop", module)
-        app.in_dry_run = lambda _db: app.enqueue(app.ship, 2)
+        app.in_dry_run = lambda _db: app.enqueue(app.remind, 2)
         replay = ["replay", "stripe", "--since", "2020-01-01T00:00Z", "--app", "dry_shop:landed"]
         assert await asyncio.to_thread(run, [*replay, "--dry-run"]) == 1
         assert (REJECTED in capsys.readouterr().out, await app.remind.get(2)) == (True, None)
