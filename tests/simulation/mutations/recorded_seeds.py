@@ -11,6 +11,7 @@ from typing import Final
 SEEDS: Final[dict[str, int]] = {
     "abandoned-is-retried": 9168,
     "absence-is-proof": 1968,
+    "snapshot-is-not-noticed": 47,
     "acknowledged-before-durable": 50,
     "action-repeated": 28,
     "age-by-wall-clock": 102,

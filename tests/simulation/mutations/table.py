@@ -7,6 +7,7 @@ from typing import Final
 from tests.simulation.mutations.log_rules import LOG_RULES
 from tests.simulation.mutations.mutation import Mutation
 from tests.simulation.mutations.response_index import RESPONSE_INDEX
+from tests.simulation.mutations.restores import RESTORES
 from tests.simulation.mutations.webhooks_and_effects import WEBHOOKS_AND_EFFECTS
 from tests.simulation.mutations.write_loop import WRITE_LOOP
 
@@ -14,5 +15,6 @@ MUTATIONS: Final[tuple[Mutation, ...]] = (
     *WRITE_LOOP,
     *RESPONSE_INDEX,
     *LOG_RULES,
+    *RESTORES,
     *WEBHOOKS_AND_EFFECTS,
 )

@@ -28,6 +28,7 @@ class Database(Protocol):
     def query(self, statement: str) -> list[Any]: ...
     def back_up(self) -> Any: ...
     def restore(self, backup: Any) -> None: ...
+    def restore_folder(self, backup: Any) -> bool: ...
     def reset(self) -> None: ...
     def dump(self) -> dict[str, str]: ...
 
@@ -50,16 +51,25 @@ class Sqlite:
     def query(self, statement: str) -> list[Any]:
         return self._connection.execute(statement).fetchall()
 
-    def back_up(self) -> bytes:
+    def back_up(self) -> tuple[bytes, dict[Path, bytes]]:
         self.query("PRAGMA wal_checkpoint(TRUNCATE)")
-        return self._connection.serialize()
+        others = {path: path.read_bytes() for path in self._path.parent.glob("*-landed")}
+        return self._connection.serialize(), others
 
-    def restore(self, backup: bytes) -> None:
+    def restore(self, backup: tuple[bytes, dict[Path, bytes]]) -> None:
         self.close()
-        for name in ("", "-wal", "-shm"):
+        copy = self._path.with_suffix(".copy")  # beside the old file, so that its inode differs
+        copy.write_bytes(backup[0])
+        for name in ("-wal", "-shm"):
             Path(f"{self._path}{name}").unlink(missing_ok=True)
-        self._path.write_bytes(backup)
+        copy.replace(self._path)
         self._connection = self._connect()
+
+    def restore_folder(self, backup: tuple[bytes, dict[Path, bytes]]) -> bool:
+        """Restore the files beside the database too. Return whether that is possible."""
+        for path, content in backup[1].items():
+            path.write_bytes(content)
+        return True
 
     def reset(self) -> None:
         self.close()
@@ -134,6 +144,10 @@ class Postgres:
             if rows:
                 with self._connection.cursor().copy(f"COPY {table} FROM STDIN") as copy:
                     copy.write(rows)
+
+    def restore_folder(self, backup: dict[str, bytes]) -> bool:
+        """Return ``False``, because other runs share the server."""
+        return False
 
     def reset(self) -> None:
         self.query(

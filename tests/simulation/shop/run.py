@@ -477,7 +477,8 @@ class Run:
         if step.keeps_workers:
             return
         self._machine.skip(120)
-        await self._command("restore", "--reason", "disk failure", "--yes", app=app)
+        if not (step.is_snapshot and self._database.restore_folder(backup)):
+            await self._command("restore", "--reason", "disk failure", "--yes", app=app)
         if step.catches_up and app.sender == "stripe":
             await self._deployment.run_command("catch-up", SOURCE, app=app)
         self._previous = None
@@ -590,8 +591,12 @@ class Run:
     async def _check_idle(self) -> None:
         """Check that work which waits for an operator causes no writes of its own."""
         await self._deployment.run_for(1)
-        before, calls = self._machine.writes, len(self._history.find("looked_up"))
+
+        def count_progress() -> int:
+            return len(self._history.find("looked_up")) + len(self._history.find("committed"))
+
+        before, calls = self._machine.writes, count_progress()
         await self._deployment.run_for(POLL_S - 2)
         count = self._machine.writes - before
-        if count > 10 and calls == len(self._history.find("looked_up")):
+        if count > 10 and calls == count_progress():
             self._history.fail("waiting_costs_nothing", f"{count} writes in {POLL_S - 2} s")

@@ -324,6 +324,8 @@ class Restore(Data):
     """Run ``landed catch-up``. Otherwise the schedule finds Stripe's lost events."""
     keeps_workers: bool = False
     """The rows go back under the running processes, as in a failover that nobody has noticed yet. It needs PostgreSQL."""
+    is_snapshot: bool = False
+    """On SQLite, the whole folder goes back, and nobody runs ``landed restore``."""
 
 
 @data
