@@ -593,7 +593,7 @@ class Run:
         await self._deployment.run_for(1)
 
         def count_progress() -> int:
-            return len(self._history.find("looked_up")) + len(self._history.find("committed"))
+            return len(self._history.find("looked_up")) + len(self._history.find("ran"))
 
         before, calls = self._machine.writes, count_progress()
         await self._deployment.run_for(POLL_S - 2)
