@@ -50,7 +50,7 @@ async def wait_for_effect(
     ``identity`` is its API, name, key and tenant. With ``includes_done``, the effect has finished
     only when its ``done`` functions have finished too.
 
-    Without ``timeout_s``, a blocked thread returns early if the effect is queued or between attempts.
+    Without ``timeout_s``, a blocked thread stops early if the effect is queued or between attempts.
     During a provider's outage, full waits would take all of a server's threads.
     """
     frees_thread = timeout_s is None and blocking.is_blocking()
