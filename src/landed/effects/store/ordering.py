@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any, Final
 from uuid import UUID
 
+from msgspec.structs import replace
 from sqlalchemy import (
     ColumnCollection,
     ColumnElement,
@@ -35,6 +36,7 @@ from landed.effects.store.records import (
     EffectView,
     effect_queue,
     is_not_terminal,
+    is_open_in_order,
     reconcile_queue,
 )
 from landed.worker.store import claims
@@ -58,14 +60,14 @@ def _is_open_in_order_of(effect: EffectView | ColumnCollection[str, Any]) -> Col
         effects.c.order_domain == effect.order_domain,
         effects.c.order_key == effect.order_key,
         effects.c.api == effect.api,
-        _IS_UNFINISHED,
+        is_open_in_order(effects.c),
     )
 
 
 def lock_older(
     conn: Connection, effect: EffectView, *, limit: int | None = None
 ) -> dict[UUID, int]:
-    """Return the versions of the older unfinished effects by id, newest first.
+    """Return the versions of the older unfinished or held effects by id, newest first.
 
     None of them can finish until this transaction ends.
     """
@@ -159,6 +161,16 @@ def hold_later_done_tasks(db: AppConnection, effect: EffectView) -> None:
         )
 
 
+def pass_on_holds(
+    db: AppConnection, held: Sequence[EffectView], copies: Mapping[UUID, UUID]
+) -> None:
+    """Make the ``done`` tasks that wait for held rejections wait for their copies instead."""
+    ordered = [effect for effect in held if effect.order_key is not None]
+    for effect in ordered:
+        hold_later_done_tasks(db, replace(effect, effect_id=copies[effect.effect_id]))
+    claims.drop(db.conn, *(claims.placeholder_id(effect.effect_id) for effect in ordered))
+
+
 def wake_successors(db: AppConnection, finished: Sequence[EffectView]) -> None:
     """Let the effects continue that waited for these finished effects."""
     ordered = [effect for effect in finished if effect.order_key is not None]
@@ -219,7 +231,7 @@ def newer_confirmed_us(conn: Connection, effect: EffectView) -> int | None:
 def has_unfinished_newer(conn: Connection, effect: EffectView) -> bool:
     """Return whether a newer effect with the same order key has not finished."""
     newer = select(effects.c.version).where(
-        _is_open_in_order_of(effect), effects.c.version > effect.version
+        _is_open_in_order_of(effect), _IS_UNFINISHED, effects.c.version > effect.version
     )
     return conn.scalar(newer.order_by(effects.c.version).limit(1)) is not None
 
