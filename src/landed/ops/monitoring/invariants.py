@@ -215,7 +215,7 @@ def _is_completed_without_evidence() -> ColumnElement[bool]:
         EffectState.CONFIRMED: or_(
             has_outcome("success"), has_finding("present", "already_completed")
         ),
-        EffectState.REJECTED: has_outcome("rejected"),
+        EffectState.REJECTED: or_(has_outcome("rejected"), has_finding("failed")),
         EffectState.FENCED: or_(has_outcome("fenced"), has_finding("absent", "tombstoned")),
         EffectState.CANCELLED: effects.c.reason.is_not(None),
     }
