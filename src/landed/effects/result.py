@@ -73,9 +73,10 @@ class OutcomePendingError(Problem):
             "The operation has no result yet. Repeat this request later, and do not start another."
         )
         super().__init__(OUTCOME_PENDING, detail, retryable=True)
-        self.args = (
+        message = (
             f"{function} {result.key!r} has no outcome for its caller yet (state: {result.state}). It may "
             "have been executed, or may still be. To continue without the outcome, catch "
-            "landed.OutcomePendingError.",
+            "landed.OutcomePendingError."
         )
+        self.args = (message,)  # `detail` is for the client
         self.result = result

@@ -86,7 +86,7 @@ def read_write(write: SentWrite, body: bytes, authorization: str | None) -> Obje
     }
     if headers.get("authorization") != authorization:  # another account's key, which is not stored
         return _describe(collection, found, None)
-    scope = {name: headers[name] for name in _SCOPE_HEADERS if name in headers}
+    scope = {name: value for name, value in headers.items() if name in _SCOPE_HEADERS}
     expanded = [("expand[]", value) for name, value in parameters if name.startswith("expand[")]
     return _describe(collection, found, scope, urlencode(expanded))
 
