@@ -5,7 +5,7 @@ from __future__ import annotations
 from enum import StrEnum
 from typing import Final
 
-from landed._internal.errors import KeyProblem
+from landed._internal.errors import OUTCOME_PENDING, KeyProblem
 
 
 class ProblemCode(StrEnum):
@@ -20,6 +20,7 @@ class ProblemCode(StrEnum):
     FENCED = "fenced"
     KEY_IN_USE = "idempotency_key_in_use"
     RESPONSE_EXPIRED = "response_expired"
+    OUTCOME_PENDING = OUTCOME_PENDING
     OUTCOME_UNKNOWN = "outcome_unknown"
     TEMPORARILY_UNAVAILABLE = "temporarily_unavailable"
 
@@ -35,6 +36,7 @@ STATUS_OF: Final = {
     ProblemCode.KEY_REUSED: 422,
     ProblemCode.FENCED: 412,
     ProblemCode.KEY_IN_USE: 409,
+    ProblemCode.OUTCOME_PENDING: 409,
     # Not a 4xx, which a sender takes as proof that nothing was executed.
     ProblemCode.OUTCOME_UNKNOWN: 500,
     ProblemCode.TEMPORARILY_UNAVAILABLE: 503,
@@ -50,6 +52,7 @@ _DETAILS: Final = {
     ProblemCode.KEY_IN_USE: (
         "A request with this idempotency key is still in progress. Retry with the same key."
     ),
+    ProblemCode.OUTCOME_PENDING: "The operation had no result when its request ended. Do not start another.",
     ProblemCode.OUTCOME_UNKNOWN: (
         "A request with this idempotency key was started. It may have taken effect, or may still be "
         "running. Do not send it with a new key."
@@ -60,7 +63,11 @@ _DETAILS: Final = {
 
 def key_problem(code: ProblemCode, detail: str = "", **extensions: str) -> KeyProblem:
     """Build the error with ``code``. A ``detail`` replaces the default, and must not quote the request."""
-    is_retryable = code in (ProblemCode.KEY_IN_USE, ProblemCode.TEMPORARILY_UNAVAILABLE)
+    is_retryable = code in (
+        ProblemCode.KEY_IN_USE,
+        ProblemCode.OUTCOME_PENDING,
+        ProblemCode.TEMPORARILY_UNAVAILABLE,
+    )
     return KeyProblem(
         code.value,
         detail or _DETAILS[code],
