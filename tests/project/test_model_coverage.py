@@ -41,6 +41,7 @@ ALWAYS_PASSED = {
     "source": {"provider", "name", "tenant"},
     "handler": {"types"},
     "effect": {"runtime", "api"},
+    "done": {"handles_given_up"},
     "outbox": {"name", "url_or_sink"},
     "api": {"name", "url"},
 }

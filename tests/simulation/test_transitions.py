@@ -50,6 +50,8 @@ CASES = [
     case("INCONCLUSIVE sending unknown, ABSENT_FINAL unknown retry", *UNKNOWN, lookup="final"),
     case("FOUND unknown confirmed", Fail("post", "lose"), ENQUEUE, lookup="plain"),
     case("ACCEPTED sending accepted, FOUND accepted confirmed", *ACCEPTED, api=ACCEPTING, lookup="plain"),
+    case("FOUND_FAILED accepted rejected", Fail("post", "fail_accepted"), ENQUEUE, api=ACCEPTING, lookup="plain"),
+    case("FOUND_FAILED unknown rejected", Fail("post", "fail_unseen"), ENQUEUE, lookup="plain"),
     case("RETRIES_EXHAUSTED retry parked, REQUEUE parked retry", *UNSENT, options={"retries": 0}),
     # Cancellations
     case("CANCEL pending cancelled", Enqueue("e1", after=60), Cancel("e1")),

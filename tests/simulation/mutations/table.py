@@ -9,6 +9,7 @@ from tests.simulation.mutations.mutation import Mutation
 from tests.simulation.mutations.response_index import RESPONSE_INDEX
 from tests.simulation.mutations.restores import RESTORES
 from tests.simulation.mutations.webhooks_and_effects import WEBHOOKS_AND_EFFECTS
+from tests.simulation.mutations.withdrawals import WITHDRAWALS
 from tests.simulation.mutations.write_loop import WRITE_LOOP
 
 MUTATIONS: Final[tuple[Mutation, ...]] = (
@@ -17,4 +18,5 @@ MUTATIONS: Final[tuple[Mutation, ...]] = (
     *LOG_RULES,
     *RESTORES,
     *WEBHOOKS_AND_EFFECTS,
+    *WITHDRAWALS,
 )

@@ -25,6 +25,7 @@ from landed import (
     Api,
     Batch,
     ConfigurationError,
+    Failed,
     Found,
     KeyEndedError,
     Landed,
@@ -516,7 +517,8 @@ class Shop:
             yield from self._commit(db, function, work, effect=f"e{revision % 100}", **details)
 
         callback = self._function(function, done, result=Result, db=self._session)
-        self.tasks[function.id.replace("d", "e")].done(**_task_options(function))(callback)
+        effect = self.tasks[function.id.replace("d", "e")]
+        effect.done(handles_given_up=True, **_task_options(function))(callback)
 
     def _add_outbox(self, function: Function) -> None:
         async def send(message: Any) -> Any:
@@ -615,6 +617,8 @@ class Shop:
 
         def look_up(api: Any, item: str, *_: Any) -> Calls:
             response = yield send("GET", api, item)
+            if response.status_code == 422:
+                return Failed(response.json())
             return NotFound() if response.status_code == 404 else Found(response.json())
 
         def write_tombstone(api: Any, item: str, *_: Any) -> Calls:

@@ -50,6 +50,7 @@ from tests.simulation.shop.scenario import (
 from tests.simulation.shop.schedules import add_failing_schedule
 from tests.simulation.shop.senders import TOMBSTONES
 from tests.simulation.shop.snapshots import add_snapshot
+from tests.simulation.shop.withdrawals import add_withdrawals
 from tests.simulation.shop.world import KEY_TTL_S, OUTAGE, PROVIDER_FAULTS, SINK_FAULTS
 
 HOUR: Final = 3600
@@ -90,7 +91,7 @@ def generate(seed: int) -> Scenario:
     scenario = add_conflicts(add_superseded_writes(add_replayed_refusals(scenario)))
     scenario = add_failing_schedule(add_top_ups(add_impatient_operator(scenario)))
     scenario = add_interruptions(add_refusals(add_queue_and_waits(scenario)))
-    return add_poller(add_named_errors(add_snapshot(scenario)))
+    return add_withdrawals(add_poller(add_named_errors(add_snapshot(scenario))))
 
 
 def _add_batches(scenario: Scenario) -> Scenario:

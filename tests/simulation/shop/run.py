@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Any, Final
 from unittest.mock import patch
 
-from landed import ConfigurationError, LandedError
+from landed import ConfigurationError, LandedError, OutcomePendingError
 from landed.testing import invariants as check_records
 from tests.simulation.shop import conflicts, generator, transitions
 from tests.simulation.shop import scenario as steps
@@ -201,9 +201,12 @@ class Run:
         process.host.commits_left = None
         self._oracle.excuse_if_repeated_by_client(work, 1)
         self._history.record_stored("enqueued", work, **process.shop.describe_order(work))
-        result = await self._call(
-            process, work, effect.options(wait=0.15).now(**arguments_of(work))
-        )
+        try:
+            call = effect.options(wait=0.15).now(**arguments_of(work))
+            result = await self._call(process, work, call)
+            assert result.succeeded is not None
+        except OutcomePendingError as error:
+            result = error.result
         self._history.record_stored(
             "reported", work, succeeded=result.succeeded, status=result.status_code, by="now"
         )
@@ -223,18 +226,19 @@ class Run:
             return
         if (handle := self._handle_of(process, work)) is None:
             return
-        if options and step.after and not shop.app.get(step.function).can_be_delayed:
+        if "after" in options and step.after and not shop.app.get(step.function).can_be_delayed:
             return
-        due_s = self._history.now_s() + step.after if options else None
+        due_s = self._history.now_s() + step.after if "after" in options else None
 
         def change(db: Any) -> Calls:
             result = yield getattr(shop.tasks[step.function], method)(db, handle, **options)
-            yield shop.record(db, verb, work, result=result, due_s=due_s, handle=handle)
+            yield shop.record(db, verb, work, result=result, due_s=due_s, handle=handle, **options)
 
         await self._call(process, work, shop.transact(change))
 
     async def _cancel(self, step: steps.Cancel) -> None:
-        await self._change(step, "cancelled", "cancel")
+        options = {"run_done": step.run_done} if step.function.startswith("e") else {}
+        await self._change(step, "cancelled", "cancel", **options)
 
     async def _reschedule(self, step: steps.Reschedule) -> None:
         await self._change(step, "rescheduled", "reschedule", after=timedelta(seconds=step.after))

@@ -153,6 +153,7 @@ class Cancel(Data):
     function: str
     item: int = 1
     tenant: int = 0
+    run_done: bool = False
 
 
 @data

@@ -48,6 +48,7 @@ def _name(source: str, target: str, reason: str | None, is_manual: bool, was_uns
         "sending": "BEGIN",
         "confirmed": "DECIDED_SUCCEEDED" if is_manual else "FOUND",
         "retry": "REQUEUE" if source == "parked" else ("ABSENT_FINAL", "DECIDED_ABSENT")[bool(is_manual)],
+        "rejected": "FOUND_FAILED",
         "parked": "RETRIES_EXHAUSTED",
         "fenced": "TOMBSTONED" if reason == "tombstoned" else "ABSENT_FENCED",
         "cancelled": {"tombstoned": "TOMBSTONED_TO_CANCEL", "given_up": "GIVEN_UP"}.get(reason, "CANCEL"),
