@@ -199,9 +199,9 @@ async def charge(api: Any, order: int, cents: int) -> None:
     await api.post("/charges", json={"order": order, "cents": cents})
 
 
-@collect.done
-@debit.done
-@charge.done
+@collect.done(handles_given_up=True)
+@debit.done(handles_given_up=True)
+@charge.done(handles_given_up=True)
 def charged(result: Result, db: Session) -> None:
     """Store the charge's final result on the order."""
     db.get_one(Order, int(result.key)).state = {
@@ -326,9 +326,9 @@ async def set_address(api: Any, sale: int, revision: int, city: str) -> None:
     await api.put(f"/{sale}", json={"revision": revision, "city": city})
 
 
-@ship.done
-@bill.done
-@set_address.done
+@ship.done(handles_given_up=True)
+@bill.done(handles_given_up=True)
+@set_address.done(handles_given_up=True)
 def note_result(result: Result, db: Session) -> None:
     """Store how an effect has ended, such as ``confirmed`` or ``fenced``."""
     db.add(Note(sale=result.arguments["sale"], state=result.state))

@@ -89,7 +89,7 @@ def show_of(booking: Booking) -> list[str]:
     return [booking.show]
 
 
-@charge.done
+@charge.done(handles_given_up=True)
 def finish_payment(result: Result, db: Session) -> None:
     both = bookings[result.key], shows.related(show_of)
     store.execute_sync(both, settle, result.succeeded, key=Key.shared(f"settle/{result.key}"))

@@ -68,7 +68,7 @@ def charge(api, order: int, card: str):
 @charge.done
 def record_payment(result: Result, db: Session) -> None:
     order = db.get_one(Order, result.arguments["order"])
-    order.state = {True: "paid", False: "declined", None: "needs review"}[result.succeeded]
+    order.state = "paid" if result.succeeded else "declined"
 
 
 @app.get("/orders")

@@ -76,7 +76,7 @@ def ship(api, order: int, item: str):
     return api.post("/shipments", json={"order": order, "item": item})
 
 
-@ship.done
+@ship.done(handles_given_up=True)
 def shipped(result: Result, db: Session) -> None:
     order = db.get_one(Order, int(result.key))
     order.state = {True: "shipped", False: "rejected", None: "unknown"}[result.succeeded]

@@ -49,7 +49,7 @@ async def capture(api, order: int, payment: str):
     return await api.stripe.v1.payment_intents.capture_async(payment)
 
 
-@capture.done
+@capture.done(handles_given_up=True)
 async def captured(result, db: AsyncSession) -> None:
     order = await db.get_one(Order, int(result.key))
     order.state = {True: "captured", False: "rejected", None: "unknown"}[result.succeeded]

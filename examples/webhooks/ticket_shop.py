@@ -126,7 +126,7 @@ async def refund(api, order_id: int, payment: str):
     return await api.post("/v1/refunds", data={"payment_intent": payment})
 
 
-@refund.done
+@refund.done(handles_given_up=True)
 async def refunded(result, db: AsyncSession) -> None:
     order = await locked(db, int(result.key))
     order.state = {True: "refunded", False: "refund refused", None: "unknown"}[result.succeeded]
@@ -161,7 +161,7 @@ async def issue(api, order_id: int, concert: int, seats: list[int]):
     return response
 
 
-@issue.done
+@issue.done(handles_given_up=True)
 async def issued(result, db: AsyncSession) -> None:
     order = await locked(db, int(result.key))
     if order.state == "paid":
@@ -255,7 +255,7 @@ async def pay(order_id: int, user: User) -> dict:
         raise HTTPException(409, f"this order is {order.state}")
     result = await checkout.now(order.id, cents=order.cents)
     if not result.succeeded or not result.value:
-        raise HTTPException(503 if result.succeeded is None else 502, "no response from Stripe yet")
+        raise HTTPException(502, "Stripe has opened no checkout")
     return {"url": result.value["url"]}
 
 

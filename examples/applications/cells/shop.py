@@ -74,7 +74,7 @@ def charge(api, order: int, cents: int):
     return api.post("/charges", json={"tenant": tenant_var.get(), "order": order, "cents": cents})
 
 
-@charge.done
+@charge.done(handles_given_up=True)
 def charged(result, db: Session) -> None:
     state = {True: "paid", False: "declined", None: "unknown"}[result.succeeded]
     find_order(db, int(result.key)).state = state

@@ -99,7 +99,7 @@ def is_invalid_card(error: BaseException) -> bool:
 
 @landed.effect(stripe_api, key="{order}", fail_on=is_invalid_card)
 def charge(api, order: int, cents: int, card: str):
-    return api.stripe.v1.payment_intents.create(
+    intent = api.stripe.v1.payment_intents.create(
         {
             "amount": cents,
             "currency": "eur",
@@ -109,13 +109,14 @@ def charge(api, order: int, cents: int, card: str):
             "metadata": {"order": str(order)},
         }
     )
+    return Found(intent)  # `charged` and the webhook handle an unfinished payment
 
 
 def lock_order(db: Session, order_id: int) -> Order:
     return db.get_one(Order, order_id, with_for_update=True, populate_existing=True)
 
 
-@charge.done
+@charge.done(handles_given_up=True)
 def charged(result: Result, db: Session) -> None:
     order = lock_order(db, result.arguments["order"])
     if result.succeeded is False and order.state == "paying":
@@ -174,7 +175,7 @@ def find_closed(api, order: int, payment: str):
     return Found() if status in ("canceled", "succeeded") else NotFound()
 
 
-@close_payment.done
+@close_payment.done(handles_given_up=True)
 def payment_closed(result: Result, db: Session) -> None:
     """Accept a refusal. If the buyer has paid first, the webhook starts the refund."""
 
@@ -184,11 +185,10 @@ def refund(api, order: int, payment: str):
     return api.stripe.v1.refunds.create({"payment_intent": payment})
 
 
-@refund.done
+@refund.done(handles_given_up=True)
 def refunded(result: Result, db: Session) -> None:
     order = lock_order(db, result.arguments["order"])
-    is_refunded = result.succeeded and result.value and result.value.get("status") == "succeeded"
-    order.state = "refunded" if is_refunded else "review"  # a refund can also be pending
+    order.state = "refunded" if result.succeeded else "review"
 
 
 @landed.effect(carrier, key="{order}")
@@ -199,7 +199,7 @@ def buy_label(api, order: int):
     return response
 
 
-@buy_label.done
+@buy_label.done(handles_given_up=True)
 def label_bought(result: Result, db: Session) -> None:
     order = lock_order(db, result.arguments["order"])
     order.state = {True: "shipped", False: "refunding", None: "review"}[result.succeeded]
@@ -258,7 +258,7 @@ def pay_out(api, payout: int, seller: int, cents: int):
     return api.post("/payouts", json={"reference": payout, "seller": seller, "cents": cents})
 
 
-@pay_out.done
+@pay_out.done(handles_given_up=True)
 def paid_out(result: Result, db: Session) -> None:
     payout = db.get_one(Payout, result.arguments["payout"])
     run = lock_run(db, payout.run_id)

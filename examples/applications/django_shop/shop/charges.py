@@ -27,8 +27,6 @@ def pay(request, order):
     key, card = landed.idempotency_key(request), request.POST["card"]
     payment = landed.run_sync(open_payment, key, order, card)
     result = charge.wait_sync(payment)
-    if result.succeeded is None:
-        raise Rejected("payment_pending", "Reload this page in a moment.", retryable=True)
     if not result.succeeded:  # the form is rendered with a new key, for another card
         return render(request, "shop/pay.html", {"is_declined": True}, status=402)
     return redirect("checkout")

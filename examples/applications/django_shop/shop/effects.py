@@ -45,7 +45,7 @@ def refund(api, order: int, payment: str):
     return api.post("/v1/refunds", data={"payment_intent": payment})
 
 
-@refund.done(atomic=True)
+@refund.done(atomic=True, handles_given_up=True)
 def refunded(result):
     state = {True: "refunded", False: "refund rejected", None: "refund unknown"}[result.succeeded]
     Order.objects.filter(pk=result.key).update(state=state)
@@ -70,7 +70,7 @@ def charge(api, payment: int, cents: int, card: str):
     return response
 
 
-@charge.done(atomic=True)
+@charge.done(atomic=True, handles_given_up=True)
 def charged(result):
     state = {True: "paid", False: "new", None: "payment unknown"}[result.succeeded]
     Order.objects.filter(payment=result.key).update(state=state)

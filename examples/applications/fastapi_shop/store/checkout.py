@@ -40,7 +40,7 @@ def charge(api, payment: int, cents: int, card: str):
     )
 
 
-@charge.done
+@charge.done(handles_given_up=True)
 def charged(result: Result, db: Session) -> None:
     order = db.get_one(Order, db.get_one(Payment, int(result.key)).order_id)
     order.state = {True: "captured", False: "new", None: "unknown"}[result.succeeded]
@@ -69,8 +69,6 @@ def pay(
 ):
     payment = landed.run_sync(open_payment, key, db, user.id, order_id, card)
     result = charge.wait_sync(payment)
-    if result.succeeded is None:
-        raise Rejected("payment_pending", status=409, retryable=True)
     if not result.succeeded:
         raise Rejected("card_declined", status=402)
     return {"payment": payment}

@@ -20,7 +20,7 @@ def capture(api, order: int, payment: str):
     return api.stripe.v1.payment_intents.capture(payment)
 
 
-@capture.done
+@capture.done(handles_given_up=True)
 def captured(result: Result, db: Session) -> None:
     order = db.get_one(Order, int(result.key))
     order.state = {True: "captured", False: "rejected", None: "unknown"}[result.succeeded]

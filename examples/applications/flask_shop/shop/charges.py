@@ -25,7 +25,7 @@ def charge(api, payment: int, cents: int, card: str):
     return response
 
 
-@charge.done(atomic=True)
+@charge.done(atomic=True, handles_given_up=True)
 def charged(result):
     order = db.session.get_one(Order, db.session.get_one(Payment, int(result.key)).order_id)
     order.state = {True: "paid", False: "new", None: "unknown"}[result.succeeded]
@@ -50,8 +50,6 @@ def pay(order):
     key, card = landed.idempotency_key(), request.json["card"]
     payment = landed.run_sync(open_payment, key, db.session, current_user.id, order, card)
     result = charge.wait_sync(payment)
-    if result.succeeded is None:
-        raise Rejected("payment_pending", status=409, retryable=True)
     if not result.succeeded:
         raise Rejected("card_declined", status=402)
     return {"payment": payment}, 201

@@ -31,7 +31,7 @@ def refund(api, order: int, payment: str):
     return api.post("/v1/refunds", data={"payment_intent": payment})
 
 
-@refund.done(atomic=True)
+@refund.done(atomic=True, handles_given_up=True)
 def refunded(result):
     order = db.session.get_one(Order, int(result.key))
     order.state = {True: "refunded", False: "refund failed", None: "unknown"}[result.succeeded]

@@ -62,7 +62,7 @@ async def send_webhook(api: ApiClient, event: str, account: int, body: str) -> N
     await api.post(recipient.webhook_url, content=body, headers=headers)
 
 
-@send_webhook.done
+@send_webhook.done(handles_given_up=True)
 async def webhook_ended(result: Result, db: AsyncSession) -> None:
     if result.state == "rejected":
         account = await db.get_one(Account, result.arguments["account"])

@@ -28,7 +28,7 @@ async def find_workspace(api: ApiClient, account: int, region: str):
     return Found(workspaces[0]) if workspaces else NotFound()
 
 
-@provision.done
+@provision.done(handles_given_up=True)
 async def provisioned(result: Result, db: AsyncSession) -> None:
     account = await db.get_one(Account, result.arguments["account"])
     if result.succeeded is None:  # an operator gave up, and the workspace may exist

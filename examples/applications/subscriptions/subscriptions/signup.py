@@ -80,7 +80,7 @@ async def create_customer(api: ApiClient, account: int, email: str, payment_meth
     )
 
 
-@create_customer.done
+@create_customer.done(handles_given_up=True)
 async def customer_created(result: Result, db: AsyncSession) -> None:
     account = await db.get_one(Account, result.arguments["account"])
     if result.succeeded and result.value:  # an operator's decision may have no value
@@ -102,7 +102,7 @@ async def subscribe(api: ApiClient, account: int, customer: str, price: str):
     )
 
 
-@subscribe.done
+@subscribe.done(handles_given_up=True)
 async def subscribed(result: Result, db: AsyncSession) -> None:
     account = await db.get_one(Account, result.arguments["account"])
     # An operator gave up, or confirmed it without a value. The customer may have paid.
