@@ -19,6 +19,7 @@ from landed import Api, ConfigurationError, Landed
 from landed.providers import GitHub, Slack, Stripe
 from tests.support.async_drivers import ASYNC_DRIVERS
 from tests.support.databases import AppDb
+from tests.support.pending import pending
 from tests.support.sample_app import SampleApp
 
 DATABASES = ["postgres"]
@@ -43,7 +44,7 @@ async def test_an_effects_now_method_waits_for_its_result_and_raises_inside_a_tr
             await open_page.now(order)
 
     async with sample_app:
-        no_worker = await open_page.options(wait=0.01).now(1)
+        no_worker = await pending(open_page.options(wait=0.01).now(1))
         assert (no_worker.succeeded, no_worker.value) == (None, None)
         async with sample_app.landed.lifespan():
             for _ in range(2):

@@ -32,6 +32,7 @@ from landed.fastapi import install
 from landed.providers import Webhook
 from tests.aggregates.shop import Card, evolve_card, issue
 from tests.support import forked, postgres
+from tests.support.pending import pending
 from tests.support.pooler import pooled
 
 pytestmark = pytest.mark.slow
@@ -136,7 +137,7 @@ class Shop:
 
         @app.post("/wait/{n}")
         async def wait(n: int) -> None:
-            await charge.options(wait=0.1).now(n)
+            await pending(charge.options(wait=0.1).now(n))
 
         if cards:
             store = Store(landed)

@@ -9,7 +9,7 @@ from sqlalchemy import NullPool, create_engine, event, make_url
 from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker, create_async_engine
 from sqlalchemy.orm import Session, sessionmaker
 
-from landed import Api, Key, Landed, Operator, Rejected
+from landed import Api, Key, Landed, Operator, OutcomePendingError, Rejected
 from landed.fastapi import install
 from landed.providers import Webhook
 
@@ -158,7 +158,8 @@ def test_a_wait_reports_that_the_effect_is_in_progress_if_the_database_fails_mea
             )
 
     polls: list[str] = []
-    assert charge.options(wait=0.6).now_sync(1).succeeded is None
+    with pytest.raises(OutcomePendingError):
+        charge.options(wait=0.6).now_sync(1)
     assert polls
     landed.close_sync()
     postgres_cluster.drop(name)

@@ -90,7 +90,7 @@ async def states(effect: Any, *keys: str) -> list[str]:
 def record_results(effect: Any) -> list[Result]:
     results = []
 
-    @effect.done
+    @effect.done(handles_given_up=True)
     def record(result: Result, db: Session) -> None:
         results.append(result)
 

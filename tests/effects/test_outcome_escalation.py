@@ -21,6 +21,7 @@ from landed.testing import harness
 from tests.support.databases import LONG_BACKOFF_S, on_sqlite
 from tests.support.effect_shop import DAY, Shop, age_checks
 from tests.support.internals import effects, run
+from tests.support.pending import pending
 from tests.support.sample_app import until
 
 pytestmark = pytest.mark.slow
@@ -56,7 +57,7 @@ def change_effects(app_db, **values):
 
 def cancel(shop, effect, key):
     with shop.sessions.begin() as db:
-        return effect.cancel(db, key)
+        return effect.cancel(db, key, run_done=False)
 
 
 def tomorrow(effect):
@@ -77,9 +78,9 @@ async def test_unexpected_rejections_wait_in_one_incident_per_status_for_retry_o
         assert received(shop) == [("4", False, 402)]
         async with asyncio.timeout(60):
             results = [
-                await charge.wait(1, timeout=600),
-                await charge.options(wait=600).now(1),
-                await asyncio.to_thread(charge.wait_sync, 1),
+                await pending(charge.wait(1, timeout=600)),
+                await pending(charge.options(wait=600).now(1)),
+                await pending(asyncio.to_thread(charge.wait_sync, 1)),
             ]
         assert {(result.succeeded, result.status_code) for result in results} == {(None, 404)}
         assert not shop.enqueue(charge, 1).created
@@ -145,26 +146,12 @@ async def test_cancel_and_replaces_withdraw_the_retry_of_a_held_rejection(app_db
         await shop.work()
         (incident,) = app_db.incidents()
         respond(shop, 200)
-        assert [cancel(shop, charge, 1), cancel(shop, charge, 1)] == [True, True]
+        assert [cancel(shop, charge, 1), cancel(shop, charge, 1)] == [True, False]
         shop.enqueue(charge.options(replaces=2), 4)
         assert await shop.resolve(incident, "retry") == 200
         assert sorted(received(shop)) == [("3", True, 200), ("4", True, 200)]
         assert (await charge.get(1)).succeeded is False
         assert (len(shop.requested), app_db.incidents()) == (5, [])
-
-
-async def test_done_calls_wait_behind_a_held_ordered_effect_which_can_only_be_accepted(app_db):
-    shop = Shop(app_db)
-    sync = shop.effect(key="{order}/{revision}", order_by="{order}", has_done=True)
-    shop.statuses["/charge/7/1"] = 404
-    async with shop:
-        shop.enqueue(sync, 7, 1)
-        shop.enqueue(sync, 7, 2)
-        await shop.retry(2)
-        (incident,) = app_db.incidents()
-        assert (len(shop.requested), received(shop), actions(incident)) == (2, [], ["accept"])
-        assert await shop.resolve(incident, "accept") == 200
-        assert received(shop) == [("7/1", False, 404), ("7/2", True, 200)]
 
 
 def refuse_recipient(code, reply):
@@ -355,7 +342,9 @@ async def test_a_deadline_gives_up_an_unrecorded_clients_outage_but_not_a_bug(
 
     register = shop.landed.effect(shop.api, key="{order}", on_unknown="retry")
     send = register(with_key if reads_key else without_key)
-    send.done(name="record", atomic=False)(lambda result: shop.results.append(result))  # noqa: PLW0108
+    send.done(name="record", atomic=False, handles_given_up=True)(
+        lambda result: shop.results.append(result)
+    )
     async with shop:
         shop.enqueue(tomorrow(send), 7)
         await shop.work()
@@ -375,7 +364,7 @@ async def test_a_success_after_the_deadline_calls_done_no_second_time_and_alerts
         change_effects(app_db, not_after=1)
         may_return.wait(60)
 
-    @send.done(atomic=False)
+    @send.done(atomic=False, handles_given_up=True)
     def record(result):
         shop.results.append(result)
         may_return.set()

@@ -29,7 +29,7 @@ async def test_an_effect_counts_against_the_concurrency_limit_until_its_outcome_
     async def ping(api, n: int) -> None: ...
 
     async def state_of(order: int) -> str:
-        return (await charge.wait(order, timeout=0)).state
+        return (await charge.get(order)).state
 
     async with app, asyncio.timeout(60):
         worker = app.landed.worker()

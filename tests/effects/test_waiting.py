@@ -13,6 +13,7 @@ from landed import ConfigurationError, Key, Landed, Result
 from tests.idempotency.conftest import make_shop, shop  # noqa: F401
 from tests.idempotency.shop import write
 from tests.support.databases import on_sqlite
+from tests.support.pending import pending
 
 # ruff: noqa: F811
 
@@ -54,13 +55,12 @@ async def charging(shop, payments, *, is_remote=False):
 async def test_a_thread_waits_by_default_only_briefly_for_an_effect_that_is_not_being_sent(shop):
     async def time_wait(key, **options):
         began = time.monotonic()
-        result = await asyncio.to_thread(charge.wait_sync, key, **options)
-        assert result.succeeded is None
+        await pending(asyncio.to_thread(charge.wait_sync, key, **options))
         return time.monotonic() - began
 
     async with charging(shop, [1]) as (charge, _):
         while (await charge.get(1)).state != "sending":
-            await charge.wait(1, timeout=0.05)
+            await pending(charge.wait(1, timeout=0.05))
         with shop.sessions.begin() as db:
             charge.options(after=3600).later(db, 2)
         sending = asyncio.create_task(time_wait(1))
@@ -76,10 +76,10 @@ async def test_waiting_for_an_effect_also_waits_for_its_done_function(shop):
         calling = asyncio.create_task(charge.options(wait=30).now(1))
         while await charge.get(1) is None:
             await asyncio.sleep(0)
-        assert (await charge.wait(1, timeout=0)).succeeded is None
+        await pending(charge.wait(1, timeout=0))
         gates.effect.set()
         assert (await calling).succeeded
-        assert (await charge.wait(1, timeout=0.05)).succeeded is None
+        await pending(charge.wait(1, timeout=0.05))
         gates.done.set()
         result = await asyncio.to_thread(charge.wait_sync, 1, timeout=30)
         assert (result.succeeded, result.value, shop.notes()) == (True, 1, ["charged 1"])

@@ -32,7 +32,7 @@ class Shop(SampleApp):
 
         if has_done:
 
-            @write.done
+            @write.done(handles_given_up=True)
             def record(result: Result, db: Session):
                 self.results.append(result)
 
@@ -44,6 +44,19 @@ def age_checks(app_db, seconds=300):
     with app_db.engine.begin() as conn:
         for column in (effects.c.key_known_since, reconciliations.c.checked_at):
             conn.execute(update(column.table).values({column: column - seconds * 1_000_000}))
+
+
+async def follow_after(shop, duration):
+    """Let time pass for an accepted effect, run its next lookup, and return the number of open incidents."""
+    duration_us = duration // timedelta.resolution
+    with shop.db.engine.begin() as conn:
+        for column in (
+            *effects.c["key_known_since", "last_started_at"],
+            reconciliations.c.checked_at,
+        ):
+            conn.execute(update(column.table).values({column: column - duration_us}))
+    await shop.retry()
+    return len(await shop.incidents())
 
 
 @asynccontextmanager

@@ -17,6 +17,7 @@ from landed.ops.data import retention
 from tests.support.async_drivers import ASYNC_DRIVERS
 from tests.support.databases import AppDb, on_postgres
 from tests.support.internals import tables
+from tests.support.pending import pending
 from tests.support.sample_app import SampleApp, note
 from tests.worker.enqueuing_shop import Shop
 
@@ -68,7 +69,7 @@ async def test_a_rejected_key_raises_in_later_and_now_returns_its_result(app_db,
     app.responses = lambda _: httpx.Response(402)
     capture = register(app, "effect")
     async with app:
-        await capture.options(wait=0).now(1)
+        await pending(capture.options(wait=0).now(1))
         await app.work()
         async with app.sessions.begin() as db:
             with pytest.raises(KeyEndedError, match="ended as rejected"):

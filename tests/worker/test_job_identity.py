@@ -11,6 +11,7 @@ from sqlalchemy.orm import Session
 from landed import ConfigurationError, ReceivedEvent
 from tests.support.async_drivers import ASYNC_DRIVERS
 from tests.support.databases import AppDb, on_postgres, on_sqlite
+from tests.support.pending import pending
 from tests.support.sample_app import SampleApp
 from tests.worker.enqueuing_shop import Shop
 
@@ -31,7 +32,7 @@ async def test_each_enqueue_of_an_effect_without_a_key_creates_a_new_effect(app_
             assert refresh.cancel(db, cancelled.key)
             with pytest.raises(TypeError, match="has no key"):
                 refresh.cancel(db, 7)
-        immediate = await refresh.options(wait=0).now(7)
+        immediate = await pending(refresh.options(wait=0).now(7))
         await app.work()
         assert sorted(one.url.path[-1] for one in app.requested) == ["0", "7", "7", "7"]
         handles = (first, second, immediate.key, cancelled)

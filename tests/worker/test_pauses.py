@@ -15,6 +15,7 @@ from landed.outbox import Delivered
 from tests.support.databases import AppDb, on_postgres
 from tests.support.internals import audit_log
 from tests.support.pauses import change, request
+from tests.support.pending import pending
 from tests.support.recording_app import App
 from tests.support.sample_app import until
 
@@ -88,7 +89,7 @@ async def test_pausing_an_api_is_audited_and_listed_and_effect_deadlines_still_a
         worker = app.landed.worker()
         await worker.run_until_idle()
         assert (sent, results, app.recorded) == ([], {"2": "cancelled"}, [3])
-        assert (await charge.options(wait=0.01).now(1)).succeeded is None
+        await pending(charge.options(wait=0.01).now(1))
         (incident,) = (await request(app, "incidents")).json()["incidents"]
         assert (incident["subject"], incident["summary"]) == ("api/bank", "is paused")
         assert "Paused by ann: an incident." in incident["description"]

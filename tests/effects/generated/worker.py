@@ -24,7 +24,7 @@ import httpx
 from sqlalchemy import Boolean, Column, MetaData, Table, Text, create_engine, insert, select
 from sqlalchemy.orm import Session, sessionmaker
 
-from landed import Api, KeyEndedError, Landed, Operator, Result
+from landed import Api, KeyEndedError, Landed, Operator, OutcomePendingError, Result
 from landed.effects.loops import executor
 from landed.effects.store import attempts as attempt_store
 from landed.effects.store import lookups
@@ -81,7 +81,7 @@ def shorten_delays() -> None:
 
 
 def record_done_calls(effect: Any) -> None:
-    @effect.done
+    @effect.done(handles_given_up=True)
     def record(result: Result, db: Session) -> None:
         db.execute(insert(done_calls).values(name=effect.name, succeeded=result.succeeded))
 
@@ -119,7 +119,7 @@ async def run(application: dict[str, Any], to_cancel: set[str]) -> dict[str, str
         for name in to_cancel & set(called):
             to_cancel.remove(name)
             with sessions.begin() as db:
-                if effects[name].cancel(db, 1):
+                if effects[name].cancel(db, 1, run_done=False):
                     cancelled.add(name)
         return sum(state not in ENDED for state in states.values())
 
@@ -139,7 +139,10 @@ async def run(application: dict[str, Any], to_cancel: set[str]) -> dict[str, str
             await asyncio.sleep(0.4)
         assert {states[name] for name in cancelled} <= {"cancelled", "rejected"}
         for name, state in states.items():
-            if state in ENDED and (await effects[name].wait(1, timeout=60)).succeeded is None:
+            try:
+                if state in ENDED:
+                    await effects[name].wait(1, timeout=60)
+            except OutcomePendingError:
                 states[name] = {"rejected": "held", "cancelled": "given up"}[state]
         done: dict[str, list[bool | None]] = {name: [] for name in effects}
         with sessions() as db:

@@ -9,6 +9,7 @@ from sqlalchemy.orm import Session
 
 from landed.effects import Contract, Fence
 from tests.ops.restores.shop import ON_SQLITE, Shop, command
+from tests.support.pending import pending
 
 pytestmark = pytest.mark.slow
 
@@ -25,7 +26,7 @@ async def test_an_effect_enqueued_by_an_effect_that_reruns_after_a_restore_is_no
         async def pay(api, sale: str):
             await api.post("/pay", json={"sale": sale})
             if call == "now":
-                await shop.mail.options(wait=0).now(sale, sale)
+                await pending(shop.mail.options(wait=0).now(sale, sale))
             else:
                 await shop.transact(lambda db: shop.mail.later(db, sale, sale))
 

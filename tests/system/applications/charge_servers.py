@@ -59,8 +59,6 @@ def die_if(is_requested):
 
 
 def to_body(result):
-    if result.succeeded is None:
-        raise Rejected("payment_pending", status=409, retryable=True)
     if not result.succeeded:
         raise Rejected("card_declined", status=402)
     return {"payment": int(result.key)}

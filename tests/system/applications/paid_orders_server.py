@@ -8,9 +8,8 @@ from pathlib import Path
 from fastapi import FastAPI
 from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker, create_async_engine
 
-from landed import Landed, Operator
+from landed import Landed, Operator, Result
 from landed.effects.api import Api
-from landed.effects.effect import Result
 from landed.providers import Stripe
 from landed.worker.definitions.registry import ReceivedEvent
 

@@ -130,7 +130,7 @@ def test_a_retried_declined_payment_gets_the_same_402_and_a_second_card_can_pay_
 def test_a_payment_that_times_out_returns_409_pending_and_blocks_paying_with_a_second_card(shop):
     order, key = next(shop.orders), uuid4().hex
     pending = shop.pay(order, key, "slow", timeout=0.1)
-    assert problem(pending) == (409, "payment_pending")
+    assert problem(pending) == (409, "outcome_pending")
     assert "retry-after" in pending.headers
     assert problem(shop.pay(order, uuid4().hex, "good")) == (409, "not_payable")
     shop.bank.release.set()

@@ -19,7 +19,7 @@ from flask_sqlalchemy import SQLAlchemy
 from sqlalchemy import NullPool, create_engine, event
 from sqlalchemy.orm import sessionmaker
 
-from landed import Landed
+from landed import Landed, OutcomePendingError
 from landed.flask import init_app
 from tests.system.deployment.servers import Machine, wait_for
 
@@ -229,8 +229,10 @@ def test_blocking_calls_leave_the_handler_of_sigint_alone(tmp_path, monkeypatch)
     monkeypatch.setattr(signal, "getsignal", lambda _: signal.default_int_handler)
     replaced = []
     monkeypatch.setattr(signal, "signal", lambda number, _: replaced.append(number))
-    assert charge.options(wait=0.1).now_sync(1).succeeded is None
-    assert charge.wait_sync(1, timeout=0.1).succeeded is None
+    with pytest.raises(OutcomePendingError):
+        charge.options(wait=0.1).now_sync(1)
+    with pytest.raises(OutcomePendingError):
+        charge.wait_sync(1, timeout=0.1)
     landed.close_sync()
     monkeypatch.undo()
     assert replaced == []

@@ -96,7 +96,7 @@ async def shipped(result: Result, db: AsyncSession) -> None:
     await record(db, "ship", result.arguments["ref"], int(result.succeeded is True))
 
 
-@payout.done
+@payout.done(handles_given_up=True)
 async def paid_out(result: Result, db: AsyncSession) -> None:
     await record(db, "payout", result.arguments["ref"], int(result.succeeded is True))
 

@@ -130,7 +130,6 @@ async def pay(number: int, db: Db, response: Response):
     await charge.later(db, number)
     await db.commit()
     succeeded = (await charge.wait(number, timeout=common.WAIT_S)).succeeded
-    response.status_code = 202 if succeeded is None else 200
     return {"succeeded": succeeded}
 
 

@@ -99,7 +99,7 @@ def pay(number):
     charge.later(db.session, number)
     db.session.commit()
     succeeded = charge.wait_sync(number, timeout=common.WAIT_S).succeeded
-    return {"succeeded": succeeded}, 202 if succeeded is None else 200
+    return {"succeeded": succeeded}
 
 
 if common.HAS_CARDS:

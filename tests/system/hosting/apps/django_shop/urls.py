@@ -33,7 +33,7 @@ def run(request, number):
 def pay(request, number):
     charge.later(number)
     succeeded = charge.wait_sync(number, timeout=common.WAIT_S).succeeded
-    return JsonResponse({"succeeded": succeeded}, status=202 if succeeded is None else 200)
+    return JsonResponse({"succeeded": succeeded})
 
 
 def top_up(request, number):
