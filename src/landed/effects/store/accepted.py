@@ -7,7 +7,7 @@ from typing import Any, Final
 from sqlalchemy import Select, func, select
 
 from landed.db.connection import AppConnection
-from landed.db.tables import reconciliations
+from landed.db.tables import attempts, reconciliations
 from landed.effects.rules.contracts import Contract
 from landed.effects.rules.states import EffectReason
 from landed.effects.rules.transitions import may_have_forgotten_key
@@ -21,15 +21,20 @@ _PROGRESS_MAX_US: Final = 60 * 86_400_000_000
 """How long an accepted effect may be in progress. A bank debit or a refund can take weeks."""
 
 
-def is_one_operation(effect: EffectView, contract: Contract) -> bool:
+def is_one_operation(db: AppConnection, effect: EffectView, contract: Contract) -> bool:
     """Return whether the requests that may have reached the API count as one there, and so fail together."""
     if may_have_had_another_key(effect):
         return False
-    if effect.key_known_since == effect.last_started_at:
+    if not may_have_forgotten_key(effect.history, contract, at_us=effect.last_started_at or 0):
         return True
-    return contract.is_same_key_safe and not may_have_forgotten_key(
-        effect.history, contract, at_us=effect.last_started_at or 0
+    others = select(attempts.c.attempt_no).where(
+        attempts.c.task_id == effect.effect_id,
+        attempts.c.ended_at >= (effect.key_known_since or 0),
+        attempts.c.outcome.in_(("ambiguous", "in_flight", "key_conflict", "abandoned")),
+        # A restore's row stands for any number of attempts.
+        (attempts.c.attempt_no < effect.attempt_no) | (attempts.c.worker == "restore"),
     )
+    return db.conn.scalar(others.limit(1)) is None
 
 
 def is_overdue(effect: EffectView, now_us: int) -> bool:
