@@ -17,7 +17,7 @@ async def give_up(shop, charge, *orders):
         shop.enqueue(charge, order)
     await shop.work()
     (incident,) = await shop.incidents()
-    assert await shop.resolve(incident, "discard") == 200
+    assert await shop.resolve(incident, "discard", no_approver=True) == 200
 
 
 async def test_a_given_up_outcome_reaches_only_the_done_function_that_handles_it(app_db):

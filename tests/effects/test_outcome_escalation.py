@@ -343,7 +343,7 @@ async def test_a_deadline_gives_up_an_unrecorded_clients_outage_but_not_a_bug(
     register = shop.landed.effect(shop.api, key="{order}", on_unknown="retry")
     send = register(with_key if reads_key else without_key)
     send.done(name="record", atomic=False, handles_given_up=True)(
-        lambda result: shop.results.append(result)
+        lambda result: shop.results.append(result)  # noqa: PLW0108
     )
     async with shop:
         shop.enqueue(tomorrow(send), 7)
