@@ -18,6 +18,7 @@ from landed._internal.keys import StoredPayload, UnreadablePayload, if_readable
 from landed.db.connection import AppConnection
 from landed.db.tables import attempts, effect_causes, receipts
 from landed.db.tables import tasks as task_rows
+from landed.effects.call.results import NOTHING, split_tracking
 from landed.effects.rules.states import TERMINAL
 from landed.effects.store.records import EffectView, views
 from landed.inbox.events import RejectedDelivery
@@ -292,7 +293,8 @@ def _add_effect_state(
     progress.about = progress.about or about
     if effect.state in TERMINAL:
         # Timelines hold no payloads. In development the result is useful, so it is added here.
-        result = (if_readable(effect.result) or b"").decode(errors="replace")[:200]
+        _, stored = split_tracking(if_readable(effect.result) or b"")
+        result = "" if stored == NOTHING else stored.decode(errors="replace")[:200]
         if effect.has_large_result:
             result = "(too large to show)"
         if result:
