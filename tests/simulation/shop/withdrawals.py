@@ -21,6 +21,7 @@ from tests.simulation.shop.scenario import (
     Scenario,
     Wait,
 )
+from tests.simulation.shop.world import RETRY_AFTER_S
 
 _EFFECT: Final = "e68"
 _DONE: Final = "d68"
@@ -39,9 +40,12 @@ def add_withdrawals(scenario: Scenario) -> Scenario:
     steps += Deploy("add", _DONE, Function(_DONE)), Wait(20)
     # Every second item has the same user. The first is rejected, perhaps again after its retry.
     items = range(_ITEM, _ITEM + 8, 2)
+    steps += [Fail(_API, "throttle")] * rng.randint(
+        0, 1
+    )  # so that others can end before the rejection
     steps += Fail(_API, "missing", rng.choice((1, 1, 2))), Enqueue(_EFFECT, items[0])
     steps += [Enqueue(_EFFECT, item, deadline=rng.choice((None, None, 5))) for item in items[1:]]
-    steps += [Wait(10)]
+    steps += Cancel(_EFFECT, items[2], run_done=rng.random() < 0.5), Wait(RETRY_AFTER_S + 10)
     for item in rng.choices(items, k=rng.randint(1, 4)):
         steps += [Cancel(_EFFECT, item, run_done=rng.random() < 0.5)] * rng.randint(1, 2)
     steps += Operate(action=rng.choice(("retry", "retry", "accept"))), Wait(10), Heal()
@@ -64,15 +68,15 @@ def find_wrong_settlements(history: History) -> Iterator[str]:
 
 
 def find_overtaken_rejections(history: History) -> Iterator[str]:
-    """Check that nothing later is sent until a rejected effect is executed, accepted or cancelled."""
+    """Check that nothing later is sent or reaches ``done`` until a rejected effect is executed, accepted or cancelled."""
     for rejection in history.find("rejected"):
         work = rejection.work
         if work.function != _EFFECT:
             continue
         ends: list[Fact] = [fact for fact in history.find("cancelled", work) if fact.result]
         ends += history.find("executed", work) + history.find("discarded", work)
-        for sent in history.find("sent"):
-            is_later = sent.work.function == _EFFECT and sent.work.item > work.item
+        for later in history.find("sent") + history.find("ran"):
+            is_later = later.work.function in (_EFFECT, _DONE) and later.work.item > work.item
             # An operator's action is recorded when its request has returned.
-            if is_later and not any(end.at_s <= sent.at_s + 1 for end in ends):
-                yield f"{sent.work} was sent while {work} waited for an operator"
+            if is_later and not any(end.at_s <= later.at_s + 1 for end in ends):
+                yield f"{work} waited for an operator, but: {later}"
