@@ -237,7 +237,7 @@ def add_effect(
     if contract.tombstone is not None:
         effect.tombstone(write_tombstone)
 
-    @effect.done
+    @effect.done(handles_given_up=True)
     def noticed(result: Result, db: Session) -> None:
         """Do nothing. The tests count the rows that are enqueued for this function."""
 

@@ -88,7 +88,9 @@ async def test_a_tombstone_request_is_retried_when_its_response_is_lost(
         _pass_time(app_db)
         await service.work("recovery")
         with service.sessions.begin() as db:
-            assert service.collect.cancel(db, "481") is False, "it may have been executed"
+            assert service.collect.cancel(db, "481", run_done=False) is False, (
+                "it may have been executed"
+            )
     killed("after_tombstone_request", app_db, bank, bus)
     assert bank._tombstone(key).state == "tombstoned", (
         "the tombstone was written, and its response lost"
