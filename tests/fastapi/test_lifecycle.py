@@ -74,8 +74,8 @@ async def test_a_mounted_app_rejects_effects_unless_a_worker_is_started_or_decla
             with pytest.raises(ConfigurationError, match="outermost application too"):
                 await client.post("/api/")
         else:
-            assert (await client.post("/api/")).json() is (
-                None if advice == "worker=False" else True
+            assert (await client.post("/api/")).status_code == (
+                409 if advice == "worker=False" else 200
             )
     await landed.close()
 

@@ -2,6 +2,7 @@
 
 import httpx
 import pytest
+import requests
 import stripe
 
 from landed import Found, Result
@@ -228,3 +229,22 @@ async def test_a_refund_that_is_pending_for_weeks_is_not_sent_again_and_alerts_n
         assert [await follow_after(shop, 3 * DAY) for _ in range(5)] == [0] * 5
         assert (await shop.finish("succeeded")).succeeded
     assert [request.method for request in shop.requested].count("POST") == 1
+
+
+@on_sqlite
+async def test_a_write_through_a_recorded_session_is_followed_too(app_db):
+    shop = Shop(app_db, refund, "pending")
+    session = shop.api.record(requests.Session(), strict=True)
+    client = stripe.StripeClient("sk_test_1", http_client=stripe.RequestsClient(session=session))
+
+    @shop.landed.effect(shop.api, key=None, via=session)
+    def recorded(api):
+        return client.v1.refunds.create({})
+
+    async with shop:
+        handle = shop.enqueue(recorded)
+        await shop.work()
+        assert (await recorded.get(handle)).state == "accepted"
+        shop.object["status"] = "succeeded"
+        await shop.retry()
+        assert (await recorded.get(handle)).value["status"] == "succeeded"
