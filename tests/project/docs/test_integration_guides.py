@@ -93,7 +93,7 @@ def test_the_lookup_example_with_final_after_resends_only_a_failed_payout(shop, 
 @pytest.mark.parametrize("status", ["succeeded", "requires_payment_method"])
 def test_the_checkouts_lookup_finds_only_a_paid_charge_after_a_500(shop, status):
     page = Page("docs/guides/payments.md", **shop.names, User=object, current_user=int, get_db=int)
-    page.placeholders = {"@charge.done": "", "@router.post": "# "}
+    page.placeholders = {"@charge.done(handles_given_up=True)": "", "@router.post": "# "}
     page.run_sync("def open_payment")
     page.run_sync("def find_charge")
     intent = {"id": "pi_1", "object": "payment_intent", "status": status}
