@@ -76,7 +76,7 @@ class Crm(Shop):
 
         if has_done:
 
-            @invite.done
+            @invite.done(handles_given_up=True)
             def invited(result: Result, db: Session) -> None: ...
 
         self.invite = invite

@@ -205,7 +205,7 @@ def known_limit(reason: str):
 
 
 def with_done(effect):
-    @effect.done
+    @effect.done(handles_given_up=True)
     def done(result: Result, db: Session) -> None:
         pass
 
