@@ -24,6 +24,7 @@ from landed import (
     KeyProblem,
     Landed,
     NotReplaceableError,
+    OutcomePendingError,
     PayloadMismatchError,
 )
 from landed.db import migrations, scripts
@@ -83,7 +84,7 @@ class Shop:
         async def pay(api, key: str, amount: int = 0):
             return await api.post("/payments", json={"key": key})
 
-        @pay.done
+        @pay.done(handles_given_up=True)
         def paid(result, db: Session) -> None:
             self.executed.append(("done", result.key))
 
@@ -192,7 +193,10 @@ async def check_history(db: AppDb, seed: int) -> None:
             events
         )
         for key in paid:
-            result = await shop.pay.now(key, first.get(("effect", key), 0))
+            try:
+                result = await shop.pay.now(key, first.get(("effect", key), 0))
+            except OutcomePendingError as error:
+                result = error.result
             assert (result.key, result.succeeded) == (key, {"ok": True, "ba": False}.get(key[:2]))
 
 
@@ -247,7 +251,7 @@ async def test_a_rejected_effect_deleted_by_retention_accepts_only_one_replaceme
             for old, why in (("bad", "already has a replacement"), ("ok1", "executed")):
                 with pytest.raises(NotReplaceableError, match=why):
                     shop.enqueue(shop.pay.options(replaces=old).later, "ok3")
-        assert not shop.enqueue(shop.pay.cancel, "ok1")
+        assert not shop.enqueue(shop.pay.cancel, "ok1", run_done=False)
         assert not shop.enqueue(shop.pay.reschedule, "ok1", after=timedelta(days=1))
         assert sorted(key for kind, key in shop.executed if kind == "effect") == [
             "bad",
