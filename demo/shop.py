@@ -68,6 +68,7 @@ class Order(Base):
     """A customer's order."""
 
     __tablename__ = "orders"
+    __table_args__ = {"sqlite_autoincrement": True}
     id: Mapped[int] = mapped_column(primary_key=True)
     bank: Mapped[str]
     state: Mapped[str] = mapped_column(default="new")

@@ -32,6 +32,7 @@ class Base(DeclarativeBase): ...
 
 class Order(Base):
     __tablename__ = "orders"
+    __table_args__ = {"sqlite_autoincrement": True}  # an id is a key, so SQLite must not reuse it
     id: Mapped[int] = mapped_column(primary_key=True)
     state: Mapped[str] = mapped_column(default="new")
 

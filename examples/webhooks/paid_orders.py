@@ -27,6 +27,7 @@ class Base(DeclarativeBase): ...
 
 class Order(Base):
     __tablename__ = "orders"
+    __table_args__ = {"sqlite_autoincrement": True}
     id: Mapped[int] = mapped_column(primary_key=True)
     email: Mapped[str]
     state: Mapped[str] = mapped_column(default="new")

@@ -40,6 +40,7 @@ class Concert(Base):
 
 class Order(Base):
     __tablename__ = "orders"
+    __table_args__ = {"sqlite_autoincrement": True}
     id: Mapped[int] = mapped_column(primary_key=True)
     concert_id: Mapped[int] = mapped_column(ForeignKey("concerts.id"), index=True)
     user: Mapped[str]

@@ -26,6 +26,7 @@ class Base(DeclarativeBase): ...
 
 class Order(Base):
     __tablename__ = "orders"
+    __table_args__ = {"sqlite_autoincrement": True}
     id: Mapped[int] = mapped_column(primary_key=True)  # each cell counts from 1
     tenant: Mapped[str]
     cents: Mapped[int]

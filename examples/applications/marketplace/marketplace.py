@@ -32,6 +32,7 @@ class Seller(Base):
 
 class Order(Base):
     __tablename__ = "orders"
+    __table_args__ = {"sqlite_autoincrement": True}
     id: Mapped[int] = mapped_column(primary_key=True)
     buyer: Mapped[str]
     seller_id: Mapped[int] = mapped_column(ForeignKey("sellers.id"))
@@ -42,6 +43,7 @@ class Order(Base):
 
 class PayoutRun(Base):
     __tablename__ = "payout_runs"
+    __table_args__ = {"sqlite_autoincrement": True}
     id: Mapped[int] = mapped_column(primary_key=True)
     unfinished: Mapped[int]
     paid: Mapped[int] = mapped_column(default=0)
@@ -51,6 +53,7 @@ class PayoutRun(Base):
 
 class Payout(Base):
     __tablename__ = "payouts"
+    __table_args__ = {"sqlite_autoincrement": True}
     id: Mapped[int] = mapped_column(primary_key=True)
     run_id: Mapped[int] = mapped_column(ForeignKey("payout_runs.id"))
     seller_id: Mapped[int] = mapped_column(ForeignKey("sellers.id"))

@@ -16,6 +16,7 @@ class User(UserMixin, Model):
 
 
 class Order(Model):
+    __table_args__ = {"sqlite_autoincrement": True}
     id: Mapped[int] = mapped_column(primary_key=True)
     user_id: Mapped[int] = mapped_column(db.ForeignKey("user.id"))
     item: Mapped[str]
@@ -25,5 +26,6 @@ class Order(Model):
 class Payment(Model):
     """One attempt to pay an order with one card."""
 
+    __table_args__ = {"sqlite_autoincrement": True}
     id: Mapped[int] = mapped_column(primary_key=True)
     order_id: Mapped[int] = mapped_column(db.ForeignKey("order.id"))

@@ -32,6 +32,7 @@ class Base(DeclarativeBase):
 class Account(Base):
     __tablename__ = "accounts"
 
+    __table_args__ = {"sqlite_autoincrement": True}
     id: Mapped[int] = mapped_column(primary_key=True)
     email: Mapped[str]
     region: Mapped[str]
@@ -58,6 +59,7 @@ class Purchase(Base):
 class Export(Base):
     __tablename__ = "exports"
 
+    __table_args__ = {"sqlite_autoincrement": True}
     id: Mapped[int] = mapped_column(primary_key=True)
     account_id: Mapped[int] = mapped_column(ForeignKey("accounts.id"))
     percent: Mapped[int] = mapped_column(default=0)

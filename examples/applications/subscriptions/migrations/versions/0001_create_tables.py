@@ -25,6 +25,7 @@ def upgrade() -> None:
         sa.Column("first_payment", sa.String),
         sa.Column("webhook_url", sa.String),
         sa.Column("webhook_secret", sa.String, nullable=False),
+        sqlite_autoincrement=True,
     )
     op.create_table(
         "purchases",
@@ -40,4 +41,5 @@ def upgrade() -> None:
         sa.Column("account_id", sa.Integer, sa.ForeignKey("accounts.id"), nullable=False),
         sa.Column("percent", sa.Integer, nullable=False),
         sa.Column("csv", sa.Text),
+        sqlite_autoincrement=True,
     )
