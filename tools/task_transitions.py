@@ -78,8 +78,11 @@ SITUATIONS = [
     Situation(e.Snoozed(_SNOOZE, 3600 * _S), "It has not failed for an hour, or for twice a longer `backoff`", _FAILING),
     Situation(e.Snoozed(_SNOOZE, 3600 * _S), "The same with `retries=3`", TaskHistory(attempts=3), _THREE_RETRIES),
     Situation(e.Raised(_ERROR), "The first failure"),
+    Situation(e.Raised(_ERROR), "One of the first three failures of a webhook", TaskHistory(attempts=2, is_ordered=True)),
     Situation(e.Raised(_ERROR), "The ninth failure", TaskHistory(attempts=8)),
-    Situation(e.Raised(_ERROR), "The tenth failure, or a later one", TaskHistory(attempts=9)),
+    Situation(e.Raised(_ERROR), "The tenth failure", TaskHistory(attempts=9)),
+    Situation(e.Raised(_ERROR), "The 15th failure, when its incident is four hours old", TaskHistory(attempts=14, incident_age_us=14_400 * _S)),
+    Situation(e.Raised(_ERROR), "The 24th failure, when its incident is one day old", TaskHistory(attempts=23, incident_age_us=86_400 * _S)),
     Situation(e.Raised(_ERROR), "Its incident is three days old", replace(_FAILING, incident_age_us=259_200 * _S)),
     Situation(e.Raised(_ERROR), "The fourth failure with `retries=3`", TaskHistory(attempts=3), _THREE_RETRIES),
     Situation(e.Raised(_ERROR), "The second failure with `backoff=60`", TaskHistory(attempts=1), replace(_DEFAULTS, own_backoff_s=60)),
@@ -94,6 +97,7 @@ SITUATIONS = [
     Situation(e.Overdue(30), "A `def` with `atomic=False` runs beyond its timeout"),
     Situation(e.Overdue(30), "It already has the incident whose age ends its retries", _FAILING),
     Situation(e.PartlySaved(_ERROR), "It has failed after a commit that Landed could not reject"),
+    Situation(e.AfterMail(_ERROR), "Without `retries=`, it has sent a mail, and has then ended in any way but success"),
     Situation(e.Conflict(_ERROR), "A deadlock or a serialization failure"),
     Situation(e.Outage(_ERROR, has_started=True), "The database has failed during the call"),
     Situation(e.Outage(_ERROR, has_started=True), "The same with `atomic=False`, and `retries=0` or a `retry_on=` that does not name the error", policy=_RETRY_ON),
@@ -163,6 +167,8 @@ def _describe(decision: d.Decision | None) -> str:
             return f"`Wait`. Its interruptions are reset{kept}"
         case d.Requeue(min_failing_us=min_failing_us) if min_failing_us:
             return f"`Requeue`, at least {min_failing_us / _S:g} s after its first failure"
+        case d.Requeue(keeps_place=True):
+            return "`Requeue`. Later events still wait for it"
         case d.Requeue() | d.Release() | d.Park() | d.Warn() | d.LetRun():
             return f"`{type(decision).__name__}`"
         case _:

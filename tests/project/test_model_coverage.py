@@ -152,7 +152,8 @@ def test_the_random_scenario_generator_produces_every_step_type_that_it_defines(
 
 def test_the_random_scenario_generator_lists_every_operator_action() -> None:
     about_requests = {"release-key", "respond"}  # no request of the model needs an operator
-    assert {*ACTIONS, *about_requests} == {*RESOLUTIONS, *get_args(Verb)}
+    about_calls = {"enqueue"}  # each session of the model commits or rolls back
+    assert {*ACTIONS, *about_requests, *about_calls} == {*RESOLUTIONS, *get_args(Verb)}
 
 
 def test_the_random_scenario_runner_calls_every_operator_cli_command_not_explicitly_exempted() -> (

@@ -97,7 +97,7 @@ async def test_a_recovered_job_outlasts_another_short_outage_without_an_incident
 @pytest.mark.parametrize(
     ("options", "gap", "failures", "state"),
     [
-        ({}, 10 * MINUTE, 12, FAILING),
+        ({}, 50 * MINUTE, 11, FAILING),
         ({"backoff": 2 * HOUR}, 3 * HOUR, 12, FAILING),
         ({"retries": 3}, 2 * HOUR, 4, ("parked", ["failing"])),
     ],

@@ -14,7 +14,6 @@ import pytest
 import landed
 from landed.cli.app import run
 from landed.flask import init_app
-from landed.worker import runtime
 from tests.support.databases import on_sqlite
 from tests.support.internals import attempts
 from tests.support.sample_app import SampleApp
@@ -36,12 +35,12 @@ async def test_a_worker_enables_only_landeds_loggers_and_keeps_their_level(app_d
 
 async def test_only_the_first_worker_scans_the_heap_for_scoped_sessions(app_db, monkeypatch):
     scans = []
-    monkeypatch.setattr(runtime, "is_test_running", lambda: False)
-    monkeypatch.setattr(gc, "get_referrers", lambda *kinds: scans.append(kinds) or [])
     async with SampleApp(app_db) as app:
+        app.landed.worker()
+        monkeypatch.setattr(gc, "get_referrers", lambda *kinds: scans.append(kinds) or [])
         for _ in range(3):
             app.landed.worker()
-    assert len(scans) == 1
+    assert scans == []
 
 
 async def test_two_workers_with_one_host_name_and_process_id_have_different_names(app_db):

@@ -46,6 +46,12 @@ EXCEPTIONS = [
         is_paged=True,
     ),
     Exemption(
+        ("round handle:retries",),
+        "retrying many-keys large-incidents many-incidents outage",
+        "A new release looks once at each failing task, to bring its retry forward.",
+        is_paged=True,
+    ),
+    Exemption(
         ("landed restore",),
         "due delayed paused handlerless one-key many-keys large-incidents open-effects tenants outage",
         "Any open effect may have been sent in the lost interval. It reads their ids, and marks them in pages.",

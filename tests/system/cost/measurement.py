@@ -30,6 +30,7 @@ STATEMENTS_MIN = 3
 """The same for statements, because a new connection sends a few."""
 _LIMITS = (
     "ops.releases.PAGE",
+    "worker.store.waiting_retries.PAGE",
     "worker.dispatch.restore_detection._POSITIONS_READ",
     "db.statements._PAGE",
     "ops.data.retention.BATCH",

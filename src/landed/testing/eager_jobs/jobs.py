@@ -24,11 +24,13 @@ from landed._internal.task_errors import KeyEndedError, PayloadMismatchError, Re
 from landed._internal.tenants import scoped
 from landed._internal.times import to_datetime
 from landed.app import Landed
+from landed.db.scoped_writes import ScopedWritesCheck, search_scoped_sessions
 from landed.db.sessions import requiring_commits
 from landed.testing.eager_jobs.calls import Call, CallId, Framework, Transaction
 from landed.testing.eager_jobs.sessions import SessionFramework
 from landed.worker.definitions.attempt_scope import Attempt, AttemptScope
 from landed.worker.definitions.batches import create_batch
+from landed.worker.definitions.sent_mail import SentMail
 from landed.worker.definitions.signatures import changed_arguments, to_comparable
 from landed.worker.execution.failures import TaskSettings
 from landed.worker.jobs import (
@@ -288,14 +290,15 @@ class _EagerJobs:
         for _ in range(_RUNS_MAX if run.generation <= _RUNS_MAX else 0):
             history = transitions.TaskHistory(attempts=call.failures)
             self._committed[call.id] = call._replace(state="running")
+            mail = None if policy.has_own_retries else SentMail()
             try:
-                self._attempt(call, is_last=transitions.is_last_attempt(history, policy))
+                self._attempt(call, mail, is_last=transitions.is_last_attempt(history, policy))
             except (Exception, SystemExit) as e:  # noqa: BLE001  # it is raised or logged below
                 error = e
             else:
                 self._committed[call.id] = call._replace(state="done")
                 return
-            ending = endings.Snoozed(error) if isinstance(error, Snooze) else endings.Raised(error)
+            ending = _name_ending(error, mail)
             now = transitions.Now(self._now_us())
             decision = transitions.decide(ending, history, policy, now, random.Random(0))  # noqa: S311  # only for delays
             if isinstance(decision, Wait):
@@ -322,7 +325,7 @@ class _EagerJobs:
         )
         run.outcome.errors.insert(0, AssertionError(message))
 
-    def _attempt(self, call: Call, *, is_last: bool) -> None:
+    def _attempt(self, call: Call, mail: SentMail | None, *, is_last: bool) -> None:
         runtime, job = self._runtime, call.job
         name, tenant, key = call.id
         attempt = Attempt(
@@ -333,7 +336,7 @@ class _EagerJobs:
             tenant=tenant,
             is_last=is_last,
         )
-        scope = AttemptScope(attempt, runtime.around_hooks, call.due_us[0])
+        scope = AttemptScope(attempt, runtime.around_hooks, call.due_us[0], mail)
         cause = _cause_of(call.id)
         argument: Any = call.arguments
         if job.function.limits.batch:
@@ -342,16 +345,19 @@ class _EagerJobs:
         function = NonAtomicFunction(job.run, job.function, runtime)
 
         def call_sync() -> None:
-            with scope.enter(), running_task(cause):
+            check = nullcontext() if job.function.is_atomic else ScopedWritesCheck()
+            with check, scope.enter(), running_task(cause):
                 if job.function.is_atomic:
                     self.framework.call_atomically(call, cause, argument)
                 else:
                     function(cause, argument)
 
         async def call_async() -> None:
-            with scope.enter():
-                await function.run(cause, argument)
+            async with ScopedWritesCheck():
+                with scope.enter():
+                    await function.run(cause, argument)
 
+        search_scoped_sessions()
         with ExitStack() as stack:
             stack.enter_context(in_managed_transaction(is_open=False))
             if runtime.closes_connections:  # they are the test's
@@ -367,6 +373,12 @@ class _EagerJobs:
                 )
             else:
                 self.framework.wait(lambda: runtime.thread_resources.run(name, call_async()))
+
+
+def _name_ending(error: BaseException, mail: SentMail | None) -> endings.Ending:
+    if mail is not None and mail.is_delivered(error):
+        return endings.AfterMail(error)
+    return endings.Snoozed(error) if isinstance(error, Snooze) else endings.Raised(error)
 
 
 def _cause_of(id: CallId) -> Cause:

@@ -2,15 +2,12 @@
 
 from __future__ import annotations
 
-import gc
 from collections.abc import Callable, Coroutine
 from contextlib import AbstractContextManager
 from functools import partial
 from typing import Any, TypeVar
 
 from sqlalchemy import Engine
-from sqlalchemy.ext.asyncio import async_scoped_session
-from sqlalchemy.orm import scoped_session
 
 from landed._internal.isolation import await_isolated, call_isolated
 from landed.db.scoped_sessions import CallRegistry, ScopedSession
@@ -31,19 +28,6 @@ class ThreadResources:
         """Return the application's engines of which a thread may hold a connection."""
         bind = None if self._sessions is None else self._sessions.kw.get("bind")
         return [bind] if isinstance(bind, Engine) else []
-
-    def has_unknown_scoped_session(self) -> bool:
-        """Return whether the application's engine has a scoped session, although Landed was given none."""
-        bind = None if self._sessions is None else self._sessions.kw.get("bind")
-        if bind is None or self.scoped is not None:
-            return False
-        # The sessions are found as the referrers of their class. A list from `gc.get_objects()`
-        # would hold references that could break other threads.
-        kinds = (scoped_session, async_scoped_session)
-        factories = (
-            item.session_factory for item in gc.get_referrers(*kinds) if type(item) in kinds
-        )
-        return any(getattr(factory, "kw", {}).get("bind") is bind for factory in factories)
 
     def is_thread_clean(self) -> bool:
         """Return whether a task has left nothing on this thread, so that it may run another."""

@@ -1,0 +1,128 @@
+"""Fails a task that leaves uncommitted writes in a scoped session, where nothing would commit them."""
+
+from __future__ import annotations
+
+import asyncio
+import gc
+import sys
+from contextlib import suppress
+from typing import Any, Final
+from weakref import ref
+
+from sqlalchemy import event
+from sqlalchemy.ext.asyncio import AsyncSession, async_scoped_session
+from sqlalchemy.orm import Session, SessionTransaction, scoped_session, sessionmaker
+from sqlalchemy.util import greenlet_spawn
+
+from landed._internal.process import running_loop
+from landed._internal.task_errors import MisuseError
+from landed.db.checks import watch_writes
+from landed.db.sessions import TASK_TX
+from landed.db.writes import SessionWrites
+
+_KINDS: Final = (scoped_session, async_scoped_session)
+_BEGUN_BY: Final = "landed.begun_by"
+_LOST: Final = (
+    "The function wrote through a scoped session and did not commit, so that write would be lost. Commit it "
+    "there. Or give that scoped session to Landed(name, your_scoped_session), which makes it the session of "
+    "each atomic function."
+)
+
+
+class _ScopedSessions:
+    """All scoped sessions of this process. Landed is given at most one of them."""
+
+    def __init__(self) -> None:
+        self._found: list[ref[Any]] = []
+        self._references: list[int] = []
+        self._module_count = 0
+
+    def search(self) -> None:
+        """Find them on the heap, unless their number is unchanged. Each instance refers to its class."""
+        self._module_count = len(sys.modules)
+        references = list(map(sys.getrefcount, _KINDS))
+        if references == self._references and all(one() is not None for one in self._found):
+            return
+        self._references = references
+        # A list from `gc.get_objects()` would hold references that could break other threads.
+        found = [item for item in gc.get_referrers(*_KINDS) if type(item) in _KINDS]
+        self._found = list(map(ref, found))
+        for scoped in found:
+            factory = scoped.session_factory
+            listener = factory, "after_transaction_create", _note_asyncio_task
+            if isinstance(factory, sessionmaker) and not event.contains(*listener):
+                event.listen(*listener)
+            with suppress(AttributeError, KeyError):  # the factory may be any function
+                bind = factory.kw["bind"]
+                watch_writes(getattr(bind, "sync_engine", bind).engine)
+
+    def list_written(self) -> list[Session]:
+        """Return the sessions of the caller's scopes that have writes which nobody else will commit."""
+        if len(sys.modules) != self._module_count:  # a function may import its helper late
+            self.search()
+        sessions = filter(None, (_find_current(one()) for one in self._found))
+        return [db for db in sessions if not _has_other_owner(db) and SessionWrites(db).exist()]
+
+
+def _find_current(scoped: Any) -> Session | None:
+    with suppress(Exception):  # its scope may need a request
+        if scoped is not None and scoped.registry.has():
+            session = scoped.registry()
+            session = session.sync_session if isinstance(session, AsyncSession) else session
+            return session if isinstance(session, Session) else None
+    return None
+
+
+def _note_asyncio_task(session: Session, transaction: SessionTransaction) -> None:
+    if transaction.parent is None:
+        task = running_loop() and asyncio.current_task()
+        session.info[_BEGUN_BY] = ref(task) if task else None
+
+
+def _has_other_owner(session: Session) -> bool:
+    """Return whether Landed commits a session, or a request that shares the event loop's thread may do so."""
+    if TASK_TX in session.info:
+        return True
+    task = (begun_by := session.info.get(_BEGUN_BY)) and begun_by()
+    return bool(
+        task and not task.done() and task is not (running_loop() and asyncio.current_task())
+    )
+
+
+_SCOPED_SESSIONS: Final = _ScopedSessions()
+search_scoped_sessions: Final = _SCOPED_SESSIONS.search
+
+
+class ScopedWritesCheck:
+    """A context manager that rolls back what its block has left uncommitted in scoped sessions.
+
+    Unless the block has raised, it then raises ``MisuseError``. Writes from before the block, such as those of
+    a test's factories, are left alone.
+    """
+
+    __slots__ = ("_earlier",)
+
+    def __enter__(self) -> None:
+        self._earlier = _SCOPED_SESSIONS.list_written()
+
+    def __exit__(self, _type: object, error: BaseException | None, _traceback: object) -> None:
+        if sessions := self._list_left():
+            _discard(sessions, error)
+
+    async def __aenter__(self) -> None:
+        self.__enter__()
+
+    async def __aexit__(self, _type: object, error: BaseException | None, _: object) -> None:
+        if sessions := self._list_left():
+            await greenlet_spawn(_discard, sessions, error)
+
+    def _list_left(self) -> list[Session]:
+        return [db for db in _SCOPED_SESSIONS.list_written() if db not in self._earlier]
+
+
+def _discard(sessions: list[Session], error: BaseException | None) -> None:
+    for session in sessions:  # otherwise the thread's next task could commit them
+        with suppress(Exception):  # its connection may be lost
+            session.rollback()
+    if error is None:
+        raise MisuseError(_LOST)

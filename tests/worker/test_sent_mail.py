@@ -1,0 +1,340 @@
+"""With the default retries, a run that has handed a mail to a server is not repeated."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import smtplib
+import subprocess
+import sys
+import threading
+from contextlib import suppress
+from datetime import timedelta
+from typing import Any
+
+import pytest
+from sqlalchemy import select
+from sqlalchemy.ext.asyncio import AsyncSession
+from sqlalchemy.orm import Session
+
+from landed import Batch, Rejected, Result, Retry, Snooze
+from landed._internal.task_errors import RetryTransactionError
+from landed.providers import Smtp
+from landed.testing import eager, harness
+from tests.support.databases import on_postgres, on_sqlite
+from tests.support.mail import MailServer
+from tests.support.sample_app import SampleApp, until
+from tests.worker.virtual_time import Fleet, Process
+
+REPLIES = {"busy": 451, "unknown": 550, "closing": 421, "silent": 0}
+WAITS = "sent a mail before it ended"
+
+
+async def list_texts(app: SampleApp) -> list[str]:
+    return [incident["description"] for incident in await app.incidents()]
+
+
+@pytest.mark.parametrize("kind", ["job", "handler", "done"])
+@pytest.mark.parametrize("atomic", [True, False])
+async def test_a_run_that_fails_after_its_mail_waits_for_an_operator(app_db, kind, atomic):
+    app, server, bugs = SampleApp(app_db), MailServer(), [KeyError()]
+
+    def invoice(argument: Any) -> None:
+        server.send("ann")
+        if bugs:
+            raise bugs[0]
+
+    def in_session(argument: Any, db: Session) -> None:
+        invoice(argument)
+
+    task = app.landed.effect(name="pay", key="{n}", on_unknown="incident")(lambda api, n: None)
+    register = {"job": app.landed.job, "done": task.done}.get(kind)
+    decorate = register(atomic=atomic) if register else app.stripe.on("x", atomic=atomic)
+    registered = decorate(in_session if atomic else invoice)
+    async with app:
+        if kind == "handler":
+            await app.deliver("x", {})
+        else:
+            app.enqueue(registered if kind == "job" else task, 7)
+        await app.retry(3)
+        (incident,) = await app.incidents()
+        assert (server.accepted, WAITS in incident["description"]) == (["ann"], True)
+        bugs.clear()
+        await app.resolve(incident, "retry")
+        assert (server.accepted, await app.incidents()) == (["ann", "ann"], [])
+
+
+@on_sqlite
+@pytest.mark.parametrize(
+    ("recipients", "error", "options", "is_repeated"),
+    [
+        (["busy"], None, {}, True),
+        (["unknown"], KeyError(), {}, True),
+        (["closing"], None, {}, True),
+        (["ann"], KeyError(), {"retries": 5}, True),
+        (["ann", "busy"], None, {}, False),
+        (["ann", "closing"], None, {}, False),
+        (["silent"], None, {}, False),
+        (["ann"], Retry(after=1), {}, False),
+        (["ann"], Snooze(after=1), {}, False),
+        (["ann"], RetryTransactionError("a deadlock"), {}, False),
+    ],
+)
+async def test_only_a_mail_that_may_be_accepted_stops_the_default_retries(
+    app_db, recipients, error, options, is_repeated
+):
+    app, server, runs = SampleApp(app_db), MailServer(REPLIES), []
+
+    @app.landed.job(**options)
+    def invoice(db: Session) -> None:
+        runs.append(1)
+        with suppress(*[smtplib.SMTPDataError] * bool(error)):
+            server.send(*recipients)
+        raise error
+
+    async with app:
+        app.enqueue(invoice)
+        await app.retry(3)
+        assert (len(runs) > 1, len(await app.incidents())) == (is_repeated, not is_repeated)
+
+
+@on_sqlite
+async def test_the_mails_of_logging_and_of_hooks_do_not_count(app_db):
+    app, server, runs = SampleApp(app_db), MailServer(), []
+    logger, handler = logging.Logger("shop"), logging.Handler()  # noqa: LOG001
+    handler.emit = lambda _record: server.send("admin")
+    logger.addHandler(handler)
+
+    @app.landed.around
+    def mail_admins(attempt):
+        try:
+            yield
+        finally:
+            server.send("admin")
+
+    @app.landed.job
+    def export(db: Session) -> None:
+        runs.append(logger.error("the index is down"))
+        raise ConnectionError
+
+    async with app:
+        app.enqueue(export)
+        await app.retry(2)
+        assert (len(runs) > 1, server.accepted) == (True, ["admin"] * 2 * len(runs))
+
+
+@on_sqlite
+@pytest.mark.parametrize("atomic", [True, False])
+async def test_the_mail_of_a_thread_counts_for_its_own_async_job(app_db, atomic):
+    app, server, runs = SampleApp(app_db, "sqlite+aiosqlite"), MailServer(), []
+
+    async def invoice(to: str) -> None:
+        runs.append(to)
+        await asyncio.to_thread(server.send, *to.split())
+        raise KeyError
+
+    async def in_session(db: AsyncSession, to: str) -> None:
+        await invoice(to)
+
+    job = app.landed.job(atomic=atomic)(in_session if atomic else invoice)
+    async with app:
+        async with app.sessions.begin() as db:
+            await job.later_many(db, [("ann",), ("",)])
+        await app.retry(2)
+        assert (server.accepted, runs.count("") > 1) == (["ann"], True)
+
+
+@on_postgres
+async def test_a_batch_that_fails_after_a_mail_does_not_run_its_items_alone(app_db):
+    app, server = SampleApp(app_db), MailServer(REPLIES)
+
+    @app.landed.job(batch=10)
+    def invoice(batch: Batch[str], db: Session) -> None:
+        server.send(*batch)
+
+    async with app:
+        with app.sessions.begin() as db:
+            invoice.later_many(db, [("ann",), ("busy",), ("bob",)])
+        await app.retry(2)
+        assert (server.accepted, [one["count"] for one in await app.incidents()]) == (["ann"], [3])
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("is_mail_first", [True, False])
+async def test_a_thread_that_outlasts_its_timeout_causes_no_second_mail(app_db, is_mail_first):
+    app, server, may_end, ends = SampleApp(app_db), MailServer(), threading.Event(), []
+
+    @app.landed.job(timeout=0.3)
+    def invoice(db: Session) -> None:
+        try:
+            if is_mail_first:
+                server.send("ann")
+            may_end.wait(30)
+            if not is_mail_first:
+                server.send("ann")
+        finally:
+            ends.append(1)
+
+    async with app:
+        app.enqueue(invoice)
+        await app.work()
+        may_end.set()
+        await until(lambda: ends)
+        await app.retry(2)
+        assert (server.accepted, len(await app.incidents())) == (["ann"], is_mail_first)
+
+
+@pytest.mark.parametrize("atomic", [True, False])
+async def test_a_shutdown_does_not_repeat_a_mail(app_db, atomic):
+    driver = "postgresql+asyncpg" if app_db.is_postgres else "sqlite+aiosqlite"
+    app, server = SampleApp(app_db, driver), MailServer()
+
+    async def invoice() -> None:
+        server.send("ann")
+        if len(server.accepted) == 1:
+            await asyncio.Event().wait()
+
+    async def in_session(db: AsyncSession) -> None:
+        await invoice()
+
+    job = app.landed.job(atomic=atomic)(in_session if atomic else invoice)
+    async with app:
+        async with app.sessions.begin() as db:
+            await job.later(db)
+        worker = app.landed.worker(grace=0.01)
+        running = asyncio.create_task(worker.run())
+        await until(lambda: server.accepted)
+        worker.stop()
+        await running
+        await app.retry()
+        assert (server.accepted, [WAITS in one for one in await list_texts(app)]) == (
+            ["ann"],
+            [True],
+        )
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("workers", [1, 3])
+@pytest.mark.parametrize("atomic", [True, False])
+def test_an_outage_of_the_database_does_not_repeat_a_mail(simulate, atomic, workers):
+    server = MailServer()
+
+    async def start(fleet: Fleet) -> tuple[Process, Any]:
+        process = Process(fleet)
+
+        def invoice() -> None:
+            server.send("ann")
+            if len(server.accepted) == 1:
+                fleet.machine.outage_until_s = fleet.machine.now_s() + 40
+            with process.sessions() as db:
+                db.execute(select(1))
+
+        def in_session(db: Session) -> None:
+            invoice()
+
+        job = process.landed.job(atomic=atomic)(in_session if atomic else invoice)
+        fleet.processes.append(process)
+        await process.call(process.start_worker(is_embedded=False))
+        return process, job
+
+    async def scenario(fleet: Fleet) -> None:
+        *_, (process, job) = [await start(fleet) for _ in range(workers)]
+        with process.sessions.begin() as db:
+            job.later(db)
+        await asyncio.sleep(120)
+        assert (server.accepted, len(await fleet.incidents())) == (["ann"], 1)
+
+    simulate(scenario)
+
+
+@on_sqlite
+@pytest.mark.parametrize("tool", ["harness", "eager"])
+async def test_the_testing_tools_do_not_repeat_a_mail(app_db, tool):
+    app, server = SampleApp(app_db), MailServer()
+
+    @app.landed.job
+    def invoice(db: Session) -> None:
+        server.send("ann")
+        raise KeyError
+
+    if tool == "eager":
+        with eager(app.landed), pytest.raises(KeyError):
+            app.enqueue(invoice)
+    else:
+        with app_db.engine.connect() as conn, conn.begin():
+            async with harness(app.landed, conn) as h:
+                app.enqueue(invoice)
+                with pytest.raises(KeyError):
+                    await h.settle()
+                await h.settle(after=timedelta(days=4))
+    app.sessions.kw["bind"].dispose()
+    assert server.accepted == ["ann"]
+
+
+@on_sqlite
+@pytest.mark.parametrize(
+    ("recipients", "on_unknown", "accepted", "outcomes"),
+    [
+        ("ann busy", "incident", ["ann"], []),
+        ("ann unknown", "incident", ["ann"], []),
+        ("ann caught", "incident", ["ann"], []),
+        ("ann unknown", "retry", ["ann"], []),
+        ("ann busy", "retry", ["ann", "ann", "busy"], [True]),
+        ("busy", "incident", ["busy"], [True]),
+        ("closing", "incident", ["closing"], [True]),
+        ("caught", "incident", [], [False]),
+    ],
+)
+async def test_an_error_about_an_effects_last_mail_proves_nothing_about_earlier_ones(
+    app_db, recipients, on_unknown, accepted, outcomes
+):
+    app, server, results = SampleApp(app_db), MailServer(REPLIES | {"caught": 550}), []
+
+    @app.landed.effect(Smtp(), key="{to}", on_unknown=on_unknown)
+    def digest(api, to: str) -> None:
+        try:
+            server.send(*to.split())
+        except smtplib.SMTPDataError:
+            server.replies.clear()
+            if "caught" not in to:
+                raise
+        else:
+            return
+        raise Rejected("bad_address")
+
+    @digest.done
+    def sent(result: Result, db: Session) -> None:
+        results.append(result.succeeded)
+
+    async with app:
+        app.enqueue(digest, recipients)
+        await app.retry(3)
+        assert (server.accepted, results) == (accepted, outcomes)
+        kinds = [incident["kind"] for incident in await app.incidents()]
+        assert kinds == ([] if outcomes else ["error_after_mail"])
+
+
+ENQUEUES = """
+import sys
+from sqlalchemy import create_engine
+from sqlalchemy.orm import sessionmaker
+from landed import Landed
+
+hooks = []
+sys.addaudithook(lambda event, _: event == "sys.addaudithook" and hooks.append(event))
+landed = Landed("tests", sessions := sessionmaker(create_engine(sys.argv[1])))
+job = landed.job(name="job", atomic=False)(lambda: None)
+with sessions.begin() as db:
+    job.later(db), job.later(db)
+print(len(hooks))
+import asyncio
+asyncio.run(landed.worker().run_until_idle())
+print(len(hooks))
+"""
+
+
+@pytest.mark.slow
+@on_sqlite
+def test_only_a_process_that_runs_a_task_gets_the_audit_hook(app_db):
+    command = [sys.executable, "-c", ENQUEUES, app_db.url]
+    assert subprocess.check_output(command, text=True).split() == ["0", "1"]
