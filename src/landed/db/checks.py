@@ -20,6 +20,7 @@ from sqlalchemy.engine import ExceptionContext
 from landed._internal.process import PerProcess
 from landed.db.connection import change_listener
 from landed.db.deadlines import restart_deadline
+from landed.db.writes import record_statement
 
 
 class _Check(NamedTuple):
@@ -47,6 +48,11 @@ def prepare_checks(engine: Engine) -> None:
         event.listen(engine, "before_cursor_execute", _on_cursor_execute, retval=True)
         event.listen(engine, "commit", _on_commit)
         _WITH_EVENTS.add(engine)
+
+
+def watch_writes(engine: Engine) -> None:
+    """Make db/writes.py see the statements of one of the application's engines."""
+    _prepare_dialect(engine.dialect)
 
 
 @contextmanager
@@ -131,6 +137,8 @@ def _on_execute(_cursor: object, statement: str, parameters: Any, context: Any) 
                 check.before_statement(statement, parameters)
         if _RESTARTS in context.execution_options:
             restart_deadline()
+        else:
+            record_statement(context, statement)
 
 
 def _on_execute_without_parameters(cursor: object, statement: str, context: Any) -> None:

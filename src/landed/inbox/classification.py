@@ -71,7 +71,7 @@ class SourceConfig:
     order_by: Callable[[DeliveredEvent], str | None] | None = None
     """Returns an event's order key. Events with the same key are handled one at a time, in order of receipt."""
     object_id: Callable[[DeliveredEvent], str | None] | None = None
-    """Returns the id of an event's object. It orders the first attempts of events without an order key."""
+    """Returns the id of an event's object. It orders the events without an order key."""
     shared_id_object: Callable[[DeliveredEvent], str | None] | None = None
     """Returns the id of an event's object, if events about different objects can share an event id."""
     batch_handlers: frozenset[str] = frozenset()

@@ -45,7 +45,9 @@ from landed.worker.definitions.signatures import (
 from landed.worker.definitions.tenants import resolve_tenant
 from landed.worker.runtime import Runtime
 from landed.worker.store import tasks
+from landed.worker.store.held_calls import HeldCall
 from landed.worker.transaction.sessions import LIVE, Tx, reject_iterator, with_item_cause
+from landed.worker.transaction.uncommitted_calls import Enqueuers
 
 Messages = Collection[
     tuple[str, object] | tuple[str, object, str | int | UUID | None] | dict[str, Any]
@@ -180,7 +182,9 @@ class Topic:
         """
         db, args = self._runtime.split_session(f"{self.name}.publish", args)
         message = self._encode(f"{self.name}.publish", db, *args, **kwargs)
-        return self._runtime.run_within(db, partial(self._store, message, None))
+        return self._runtime.run_within(
+            db, partial(self._store, message, None), partial(self._describe_calls, [message])
+        )
 
     @overload
     def publish_many(
@@ -214,11 +218,13 @@ class Topic:
         reject_iterator(name, args[0])
         pending: list[tasks.NewTask] = []
         writes: list[Callable[[Tx], UUID]] = []
+        messages: list[_Message] = []
         for index, item in enumerate(args[0]):
             subject = f"{name}, message {index}"
             arguments = _name_arguments(subject, item)
             with arguments.pop("cause", nullcontext()):
                 message = self._encode(subject, db, **arguments)
+                messages.append(message)
                 writes.append(with_item_cause(partial(self._store, message, pending)))
 
         def store_all(tx: Tx) -> list[UUID]:
@@ -226,7 +232,26 @@ class Topic:
             tx.run(partial(_insert_pending, tx, pending))
             return ids
 
-        return self._runtime.run_within_transaction(db, store_all)
+        return self._runtime.run_within_transaction(
+            db, store_all, partial(self._describe_calls, messages)
+        )
+
+    def _describe_calls(self, messages: Sequence[_Message]) -> list[HeldCall]:
+        return [
+            HeldCall(
+                kind="message",
+                function=self.name,
+                body=body.decode(),
+                key=key,
+                type=type,
+                tenant=tenant,
+            )
+            for type, body, key, tenant, _ in messages
+        ]
+
+    def _enqueue_held(self, tx: Tx, call: HeldCall) -> None:
+        message = _Message(call.type or "", call.body.encode(), call.key, call.tenant, None)
+        self._store(message, None, tx)
 
     def _encode(
         self, subject: str, db: Any, /, type: str, data: object, key: object = None
@@ -353,6 +378,7 @@ class Topic:
 
         :meta private:
         """
+        registry.section(Enqueuers)["message", self.name] = self._enqueue_held
         registry.destinations[self.name] = OutboxDestination(
             name=self.name,
             sink=_CurrentSink(self),

@@ -10,11 +10,12 @@ from landed.db.connection import AppConnection
 from landed.ops import audit
 from landed.ops.timeline import load_timelines
 from landed.ops.triage import unknown_requests
+from landed.worker.store import held_calls
 from landed.worker.store.tasks import TASK, all_tasks
 
 
 def reveal_subject(db: AppConnection, action: audit.Action, id: str) -> list[bytes]:
-    """Return the payloads of an event, an effect, a task or a request, and record the access.
+    """Return the payloads of an event, an effect, a task, a request or a held call, and record the access.
 
     A handler's payload is that of its event or effect. A request's is its path, which has the route's
     arguments. The result is empty if nothing has this id.
@@ -26,6 +27,9 @@ def reveal_subject(db: AppConnection, action: audit.Action, id: str) -> list[byt
         subject_id = UUID(id)
     except ValueError:
         return _reveal_paths(db, action, id)
+    if (call := held_calls.find(db, id)) is not None:
+        audit.record_reveal(db, action, held_calls.CALL, id, [call.body.encode()])
+        return [call.body.encode()]
     kind = db.conn.scalar(select(all_tasks.c.kind).where(all_tasks.c.task_id == subject_id))
     if kind in ("job", "message"):  # its timeline may be that of the event that caused it
         return audit.reveal(db, action, TASK, subject_id)
