@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
+from tests.simulation.mutations.failing_tasks import FAILING_TASKS
 from tests.simulation.mutations.log_rules import LOG_RULES
 from tests.simulation.mutations.mutation import Mutation
 from tests.simulation.mutations.response_index import RESPONSE_INDEX
@@ -19,4 +20,5 @@ MUTATIONS: Final[tuple[Mutation, ...]] = (
     *RESTORES,
     *WEBHOOKS_AND_EFFECTS,
     *WITHDRAWALS,
+    *FAILING_TASKS,
 )

@@ -11,6 +11,7 @@ from random import Random
 from typing import Any, Final
 
 from tests.simulation.shop.conflicts import add_conflicts, add_top_ups
+from tests.simulation.shop.failing_tasks import add_failing_tasks
 from tests.simulation.shop.impatience import add_impatient_operator
 from tests.simulation.shop.interruptions import add_interruptions
 from tests.simulation.shop.named_errors import add_named_errors
@@ -91,7 +92,7 @@ def generate(seed: int) -> Scenario:
     scenario = add_conflicts(add_superseded_writes(add_replayed_refusals(scenario)))
     scenario = add_failing_schedule(add_top_ups(add_impatient_operator(scenario)))
     scenario = add_interruptions(add_refusals(add_queue_and_waits(scenario)))
-    return add_withdrawals(add_poller(add_named_errors(add_snapshot(scenario))))
+    return add_failing_tasks(add_withdrawals(add_poller(add_named_errors(add_snapshot(scenario)))))
 
 
 def _add_batches(scenario: Scenario) -> Scenario:

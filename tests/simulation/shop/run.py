@@ -32,7 +32,7 @@ from tests.simulation.shop.senders import SOURCE
 _UNSKIPPED_WAIT_MAX_S: Final = 60
 _PROMPT_S: Final = 15
 _RECOVERY_S: Final = (700, 700, 3600, generator.DAY, 700, 700, 700)
-"""The pauses of a recovery. Each is longer than the longest delay between two attempts."""
+"""The pauses of a recovery. Each outlasts the delay of a task without an incident. A day outlasts that of one that has failed for less."""
 _ROUNDS_MAX: Final = 12
 _IDENTITY_CHANGES: Final = ("rename", "api", "key")
 _EXPECTED_ERRORS: Final = (
