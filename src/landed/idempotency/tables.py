@@ -53,7 +53,8 @@ keys: Final = Table(
     ),
     Column("fingerprint", LargeBinary, nullable=False),  # keyed with the idempotency key
     Column("status", Integer),
-    Column("outcome", PAYLOAD),  # NULL after erasure, or if it was too large
+    # Encrypted with the idempotency key. NULL after erasure, or if it was too large.
+    Column("outcome", PAYLOAD),
     Column("recorded_at", BigInteger, nullable=False),
     Column("erased_at", BigInteger),
     # The columns below, except error_type, are NULL once the outcome is known.
