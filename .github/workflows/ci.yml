@@ -57,5 +57,5 @@ jobs:
         with:
           python-version: "3.12"
       - run: python -m pip install --upgrade pip
-      - run: python -m pip install -c constraints.txt ".[django,encryption,fastapi,flask,postgres]" --group laptop
+      - run: python -m pip install -c constraints.txt ".[django,fastapi,flask,postgres]" --group laptop
       - run: python -m pytest --noconftest tests/system/laptop

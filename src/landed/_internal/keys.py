@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from landed._internal.config import read_setting, unwrap_setting
-from landed._internal.errors import ConfigurationError, require_package
+from landed._internal.errors import ConfigurationError
 
 if TYPE_CHECKING:
     from cryptography.fernet import Fernet
@@ -157,7 +157,7 @@ class PayloadKeys:
                     "application."
                 ),
             )
-        from cryptography.fernet import InvalidToken  # noqa: PLC0415  # an extra
+        from cryptography.fernet import InvalidToken  # noqa: PLC0415  # slow to import
 
         try:
             plain = self._ciphers[name].decrypt(base64.urlsafe_b64encode(content))
@@ -204,8 +204,7 @@ def key_named(beginning: bytes | str) -> str:
 
 
 def _create_cipher(key: str) -> tuple[bytes, Fernet]:
-    require_package("cryptography", f"encrypt payloads with {ENVIRONMENT}")
-    from cryptography.fernet import Fernet  # noqa: PLC0415  # an extra
+    from cryptography.fernet import Fernet  # noqa: PLC0415  # slow to import
 
     try:
         is_url_safe = not {"-", "_"}.isdisjoint(key)

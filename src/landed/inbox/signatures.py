@@ -17,7 +17,7 @@ from dataclasses import dataclass
 from datetime import datetime
 from typing import Final, Protocol
 
-from landed._internal.errors import ConfigurationError, require_package
+from landed._internal.errors import ConfigurationError
 from landed._internal.signing_keys import SigningKey, check_secret
 from landed.inbox.events import RejectedDelivery, Verified, timestamp_us
 
@@ -34,7 +34,7 @@ Ed25519Check = Callable[[bytes, bytes, bytes], bool]
 """Takes a 32-byte public key, a 64-byte signature and a message, and returns whether the signature
 is valid.
 
-It is injected, because ``cryptography`` is optional.
+It is injected, because ``cryptography`` is slow to import.
 """
 
 
@@ -383,8 +383,7 @@ def _decode_hex(text: str) -> bytes | None:
 @functools.cache
 def find_ed25519_check() -> Ed25519Check:
     """Return a function that verifies Ed25519 signatures."""
-    require_package("cryptography", "verify webhooks with a public key (whpk_…)")
-    from cryptography.exceptions import InvalidSignature  # noqa: PLC0415  # an extra
+    from cryptography.exceptions import InvalidSignature  # noqa: PLC0415  # slow to import
     from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PublicKey  # noqa: PLC0415
 
     def check(public: bytes, signature: bytes, message: bytes) -> bool:

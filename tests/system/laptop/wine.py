@@ -72,7 +72,7 @@ def install_packages() -> None:
         *(*UV, "pip", "install", "--python", sys.executable, "--python-version", VERSION),
         *("--python-platform", "windows", "--target", PYTHON_HOME / "Lib/site-packages"),
         *("-c", "constraints.txt", "-r", "pyproject.toml", "--group", "laptop", "pip"),
-        *(f"--extra={name}" for name in ("django", "encryption", "fastapi", "flask", "postgres")),
+        *(f"--extra={name}" for name in ("django", "fastapi", "flask", "postgres")),
     )
     with tempfile.TemporaryDirectory() as folder:
         run(*UV, "build", "--python", sys.executable, "--wheel", "--out-dir", folder)

@@ -35,7 +35,6 @@ SCRIPTS = {
     "": [[HERE / "core.py"], [EXAMPLES / "event_log/lost_response.py"]],
     "celeriant": [[HERE / "with_celeriant.py"]],
     "django": [[EXAMPLES / "applications/django_shop/manage.py", "test", "shop"]],
-    "encryption": [[HERE / "core.py"]],
     "fastapi": [[HERE / "with_fastapi.py"]],
     "flask": [[HERE / "with_flask.py"]],
     "speed": [[HERE / "with_speed.py"]],

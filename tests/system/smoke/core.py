@@ -14,7 +14,6 @@ import sys
 import threading
 import time
 from http.server import BaseHTTPRequestHandler, HTTPServer
-from importlib.util import find_spec
 from queue import Queue
 
 import httpx
@@ -94,8 +93,7 @@ os.environ["CARRIER_URL"] = f"http://127.0.0.1:{api.server_port}"
 os.environ["STOCK_URL"] = os.environ["CARRIER_URL"] + "/stock"
 os.environ["PAYMENTS_WEBHOOK_SECRET"] = "whsec_" + base64.b64encode(SECRET).decode()
 os.environ["STOCK_SECRET"] = os.environ["PAYMENTS_WEBHOOK_SECRET"]
-if find_spec("cryptography"):
-    os.environ["LANDED_ENCRYPTION_KEYS"] = base64.b64encode(SECRET).decode()
+os.environ["LANDED_ENCRYPTION_KEYS"] = base64.b64encode(SECRET).decode()
 with socket.create_server(("127.0.0.1", 0)) as free:
     port = free.getsockname()[1]
 

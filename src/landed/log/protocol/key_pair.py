@@ -1,4 +1,4 @@
-"""Client authentication by an RSA signature of the current time. Requires ``cryptography``."""
+"""Client authentication by an RSA signature of the current time."""
 
 from __future__ import annotations
 
@@ -7,7 +7,6 @@ from typing import Final
 
 from landed._internal.errors import (
     ConfigurationError,
-    require_package,
 )
 from landed.log.protocol.messages import Identify
 
@@ -23,12 +22,11 @@ class KeyPair:
         pem: The private key.
 
     Raises:
-        ConfigurationError: The key is not an RSA key of at most 2048 bits, or the ``encryption`` extra is missing.
+        ConfigurationError: The key is not an RSA key of at most 2048 bits.
     """
 
     def __init__(self, pem: bytes) -> None:
-        require_package("cryptography", "use a key pair")
-        from cryptography.hazmat.primitives import serialization  # noqa: PLC0415  # an extra
+        from cryptography.hazmat.primitives import serialization  # noqa: PLC0415  # slow to import
         from cryptography.hazmat.primitives.asymmetric import rsa  # noqa: PLC0415
 
         try:
