@@ -105,3 +105,13 @@ def test_a_command_with_an_optional_key_runs_for_each_request_without_one():
         assert [http.post("/", headers=key).json() for key in keys] == [5, 10, 15, 15]
     (header,) = app.openapi()["paths"]["/"]["post"]["parameters"]
     assert not header["required"]
+
+
+def test_a_short_anonymous_key_gets_only_a_decision_that_is_already_stored(monkeypatch):
+    service = Service("memory:")
+    with service.http:
+        assert service.post("1", user="anonymous") == (200, 5)
+        monkeypatch.delenv("PYTEST_CURRENT_TEST")
+        assert service.post("1", user="anonymous") == (200, 5)
+        assert service.post("2", 1, "redeem", user="anonymous") == (400, "idempotency_key_invalid")
+        assert service.post(str(uuid4()), 1, "redeem", user="anonymous") == (200, 4)

@@ -182,3 +182,18 @@ def test_a_compressed_file_is_stored_for_a_client_that_has_left(site, size):
         assert (retry.status_code, retry.content) == (200, content)
     else:
         assert (retry.status_code, retry.json()["code"]) == (409, "response_expired")
+
+
+def test_a_retry_gets_every_cookie_of_the_view(site):
+    def check_out(_request):
+        response = HttpResponse(status=201)
+        response.set_cookie("user", "Ann; Lee", max_age=60, httponly=True, samesite="Lax")
+        response.delete_cookie("basket")
+        return response
+
+    site.add_view(f"/{site.name}", site.landed.once(check_out))
+    headers = {"Idempotency-Key": "k", "User": site.name, "Cookie": "basket=3"}
+    first, retry = (site.http.post(f"/{site.name}", headers=headers) for _ in range(2))
+    cookies = retry.headers.get_list("set-cookie")
+    assert (len(cookies), retry.headers["idempotent-replayed"]) == (2, "true")
+    assert cookies == first.headers.get_list("set-cookie")

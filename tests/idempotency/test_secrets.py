@@ -108,3 +108,38 @@ async def test_a_rotation_of_the_payload_keys_needs_no_clients_key(shop, starts,
     reencrypt_stored(shop.landed.runtime.database, metadata, lambda _: None)
     use(new)
     assert ((await shop.post("/once", KEY)).json(), len(starts)) == (TOKEN, 1)
+
+
+# --- Anonymous keys
+
+
+@pytest.mark.parametrize("path", PATHS[:2])
+async def test_a_short_anonymous_key_starts_nothing_in_production(shop, starts, monkeypatch, path):
+    monkeypatch.delenv("PYTEST_CURRENT_TEST")
+    for key in "1", "1799154861123456789":
+        response = await shop.post(path, key)
+        assert (response.status_code, "Send a UUID" in response.text, starts) == (400, True, [])
+    assert (await shop.post(path, "V1StGXR8_Z5jdHi6B-myT")).json() == TOKEN
+
+
+@pytest.mark.parametrize("path", PATHS[:2])
+async def test_a_short_key_that_is_stored_is_replayed_until_it_expires(
+    shop, starts, monkeypatch, path
+):
+    await shop.post(path, "1")
+    monkeypatch.delenv("PYTEST_CURRENT_TEST")
+    assert (await shop.post(path, "1")).json() == TOKEN
+    with shop.engine.begin() as conn:
+        records.erase_expired(conn, -(10**6), rows_max=1)
+    assert ((await shop.post(path, "1")).status_code, len(starts)) == (400, 1)
+
+
+async def test_a_short_key_is_accepted_from_a_user_and_in_development(shop, monkeypatch, caplog):
+    monkeypatch.delenv("PYTEST_CURRENT_TEST")
+    path = f"/{uuid.uuid4()}"  # each route warns once in a process
+    shop.route("/user")(shop.once(caller=lambda: "ann")(lambda: 1))
+    shop.route(path)(shop.once(lambda: 2))
+    assert ((await shop.post("/user", "1")).json(), caplog.text) == (1, "")
+    monkeypatch.setenv("LANDED_DEV", "1")
+    assert [(await shop.post(path, key)).json() for key in "12"] == [2, 2]
+    assert caplog.text.count("would get a 400") == 1

@@ -38,7 +38,7 @@ from landed.db.roles import as_login_role, restricted_role
 from landed.db.scoped_sessions import CallRegistry
 from landed.db.sessions import DeferredEnqueue, write_bind, write_connection
 from landed.db.types import schema_on, to_storable
-from landed.idempotency import records
+from landed.idempotency import anonymous, records
 from landed.idempotency.keys import KeyedRequest, format_caller
 from landed.idempotency.pending_writes import FinalWrite, PendingWrites
 from landed.idempotency.problems import ProblemCode, key_problem
@@ -195,6 +195,14 @@ class KeyStore:
             db = self.scoped()
         return resolve_tenant(self.tenants, subject, db)
 
+    def is_key_too_short(self, request: KeyedRequest) -> bool:
+        """Return whether an anonymous request's key must not start an operation."""
+        return anonymous.is_too_short(request, is_in_test=self._is_in_test)
+
+    @property
+    def _is_in_test(self) -> bool:
+        return self.runtime is not None and self.runtime.is_in_harness
+
     def reservation_for_request(
         self, request: KeyedRequest, db: object = None, *, is_repeatable: bool = False
     ) -> KeyReservation:
@@ -212,6 +220,7 @@ class KeyStore:
             tenant=tenant,
             expires_us=identity.expires_us,
             former_fingerprints=tuple(former_fingerprints),
+            is_key_too_short=self.is_key_too_short(request),
         )
         return KeyReservation(operation, self.timing, is_repeatable=is_repeatable)
 

@@ -32,7 +32,10 @@ def place():
 
 
 client = app.test_client()
-assert client.post("/orders", headers={"Idempotency-Key": "1"}).text == "placed"
+assert (
+    client.post("/orders", headers={"Idempotency-Key": "8e03978e-40d5-43e8-bc93-6894a57f9324"}).text
+    == "placed"
+)
 assert client.post("/landed/stripe", json={}).status_code in (400, 401)
 assert client.get("/landed/api/incidents").status_code == 200
 assert app.test_cli_runner().invoke(args="landed worker --once").exit_code == 0

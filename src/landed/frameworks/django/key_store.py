@@ -14,7 +14,7 @@ from sqlalchemy import Connection
 from landed._internal.errors import ConfigurationError
 from landed.db.deadlines import Deadline
 from landed.db.pools import Priority
-from landed.frameworks.django.connection import borrow, django_errors, is_isolated
+from landed.frameworks.django.connection import borrow, django_errors, is_isolated, is_test_run
 from landed.idempotency.key_store import KeyStore, Work, reporting_outages
 from landed.idempotency.run import KeyedCall
 from landed.idempotency.tables import ensure_tables, remember_tables
@@ -31,6 +31,10 @@ class DjangoKeyStore(KeyStore):
     def __init__(self, name: str, alias: str, create_runtime: Callable[[], Runtime]) -> None:
         super().__init__(name, None, create_runtime, auto_migrate=False)
         self._alias = alias
+
+    @property
+    def _is_in_test(self) -> bool:
+        return is_test_run()
 
     def run_implicitly(self, call: KeyedCall) -> Any:
         """Run a call in an ``atomic`` block. It commits with the outermost one."""
