@@ -7,6 +7,8 @@ Each has these routes, and counts their starts:
 - ``/lazy`` has ``once``, and reads the body only while its response is sent.
 - ``/deny`` has ``once``, and responds with 403 without reading.
 - ``/run`` takes the key for ``run``.
+- ``/inside`` reads the body in the function of ``run``, and ``/after`` after it. Both respond with its digest.
+- ``/head`` has ``once``, and reads only the first 5 MiB.
 - ``/landed/sms`` receives webhooks whose bodies are not signed.
 
 The header ``Before`` selects what a middleware does first: ``read`` the body, ``parse`` the form,
@@ -31,7 +33,9 @@ import fastapi
 import flask
 import sqlalchemy as sa
 from fastapi.responses import PlainTextResponse
+from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
 from sqlalchemy.orm import sessionmaker
+from starlette.requests import ClientDisconnect
 
 from landed import Landed
 from landed.fastapi import install
@@ -39,6 +43,7 @@ from landed.flask import init_app
 from landed.providers import Webhook
 
 CHUNK_BYTES = 64 * 1024
+HEAD_BYTES = 5 * 1024 * 1024
 End = Literal["closed", "reset", "garbage"]
 
 
@@ -78,6 +83,12 @@ def digest(chunks: Iterable[bytes]) -> bytes:
 
 def digest_stream(stream) -> bytes:
     return digest(iter(lambda: stream.read(CHUNK_BYTES), b""))
+
+
+def read_head(stream) -> bytes:
+    for _ in range(HEAD_BYTES // CHUNK_BYTES):
+        stream.read(CHUNK_BYTES)
+    return b"head"
 
 
 def create_landed(*sessions) -> tuple[Landed, list[bytes]]:
@@ -228,6 +239,7 @@ class FlaskBodySite(BodySite):
             "form": lambda: repr([file.seek(0, io.SEEK_END) for file in request.files.values()]),
             "lazy": lazy,
             "deny": lambda: flask.abort(403),
+            "head": lambda: read_head(request.stream),
         }
         for name, respond in views.items():
             view = landed.once(lambda respond=respond: self.start() and respond())
@@ -238,6 +250,16 @@ class FlaskBodySite(BodySite):
         def run():
             with sessions() as db:
                 return str(landed.run_sync(self.start, landed.idempotency_key(), db))
+
+        @app.post("/inside")
+        def inside():
+            def save(_db) -> str:
+                return self.start() and read().decode()
+
+            with sessions() as db:
+                return landed.run_sync(save, landed.idempotency_key(), db)
+
+        app.add_url_rule("/after", "after", lambda: run() and read(), methods=["POST"])
 
         def gunzip(environ, start_response):
             if environ.get("HTTP_BEFORE") == "gunzip":
@@ -286,6 +308,32 @@ class FastApiBodySite(BodySite):
             with sessions() as db:
                 return landed.run_sync(self.start, key, db)
 
+        @app.post("/head")
+        @landed.once
+        async def head(request: fastapi.Request):
+            self.start()
+            size, chunks = 0, request.stream()
+            while size < HEAD_BYTES:
+                size += len(await anext(chunks))
+            await chunks.aclose()
+            return PlainTextResponse("head")
+
+        @app.post("/inside")
+        async def inside(
+            request: fastapi.Request, key: Annotated[object, landed.idempotency_key()]
+        ):
+            async def save(_db) -> str:
+                return self.start() and (await plain(request)).body.decode()
+
+            url = self.url.set(drivername="sqlite+aiosqlite")
+            async with AsyncSession(create_async_engine(url, poolclass=sa.NullPool)) as db:
+                return PlainTextResponse(await landed.run(save, key, db))
+
+        @app.post("/after", dependencies=[fastapi.Depends(run)])
+        async def after(request: fastapi.Request):
+            return await plain(request)
+
+        app.add_exception_handler(ClientDisconnect, lambda *_: PlainTextResponse("", 400))
         if self.limit:
             from starlette.middleware.body_limit import RequestBodyLimitMiddleware
 
@@ -381,6 +429,12 @@ class DjangoBodySite(BodySite):
         def run(request):
             return HttpResponse(str(landed.run_sync(self.start, landed.idempotency_key(request))))
 
+        def inside(request):
+            def save() -> str:
+                return self.start() and digest_stream(request).decode()
+
+            return HttpResponse(landed.run_sync(save, landed.idempotency_key(request)))
+
         def parse(request):
             request.upload_handlers = [TemporaryFileUploadHandler()]  # raises after the parsing
             return HttpResponse(repr([file.size for file in request.FILES.values()]))
@@ -390,11 +444,14 @@ class DjangoBodySite(BodySite):
             "form": parse,
             "lazy": lambda request: StreamingHttpResponse(digest_stream(request) for _ in "1"),
             "deny": lambda _: HttpResponse(status=403),
+            "head": lambda request: HttpResponse(read_head(request)),
         }
         urls = types.ModuleType("urls")
         urls.urlpatterns = [
             path("plain", read),
             path("run", run),
+            path("inside", inside),
+            path("after", lambda request: run(request) and read(request)),
             path("landed/", include("landed.django.urls")),
         ]
         for name, respond in views.items():

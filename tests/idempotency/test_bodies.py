@@ -22,6 +22,7 @@ from hypothesis import HealthCheck, example, given, settings
 from hypothesis import strategies as st
 from sqlalchemy import make_url
 
+from landed.idempotency.records import erase_expired
 from tests.idempotency import body_sites, sites
 from tests.idempotency.body_sites import digest
 from tests.support.sqlite import wal_url
@@ -304,6 +305,8 @@ STORED_BY_0_5 = {
     ("json", 2097152): "89f8e019f80e1801d063b0a90b6e9bc756405c13f80ac042db42bf1d79e49fd7",
 }
 """The column ``fingerprint`` that 0.5.0 stored for the requests of the next test."""
+STORED_BY_0_6 = "f61c480c6bd820c9934973795d8196c10d0a166beb2ecafb8518f8de7071b7b7"
+"""The same column of 0.6.0, for 17 MiB of zeros."""
 
 
 @pytest.mark.parametrize("kind", ["json", "form"])
@@ -345,6 +348,96 @@ def test_a_route_that_has_started_does_not_start_again_after_its_upload_was_cut_
     body = bytes(17 * MIB)
     site.send("/deny", body, size=2 * MIB, end="reset")
     assert (site.send("/deny", body).status, site.starts) == (403, 1)
+
+
+# --- Bodies that Landed does not wait for
+
+
+def skip_chunked(site, headers):
+    if headers and type(site) is body_sites.DjangoBodySite:
+        pytest.skip("Django does not read a chunked body under WSGI")
+
+
+@pytest.mark.parametrize("path", ["/raw", "/inside"])
+@pytest.mark.parametrize(("size", "headers"), [(17 * MIB, {}), (MIB, CHUNKED), (4 * MIB, CHUNKED)])
+def test_all_that_a_route_has_read_is_compared_with_its_retry(site, path, size, headers):
+    skip_chunked(site, headers)
+    body = random.randbytes(size - 1) + b"a"
+    for chunk_bytes in 64 * 1024, 300_001:
+        assert site.send(path, body, headers, chunk_bytes=chunk_bytes).body == digest([body])
+    others = [body[:-1] + b"b", body + b"a", body + bytes(MIB), body[:-1]]
+    assert [site.send(path, other, headers).status for other in others] == [422] * 4
+    with site.engine.begin() as conn:
+        erase_expired(conn, -(10**6), rows_max=1)
+    assert (site.send(path, others[0], headers).status, site.starts) == (422, 1)
+
+
+@pytest.mark.parametrize("path", ["/raw", "/inside"])
+@pytest.mark.parametrize("end", ["closed", "reset"])
+def test_the_whole_retry_of_an_upload_that_was_cut_off_reaches_the_route(site, path, end):
+    body = random.randbytes(17 * MIB)
+    assert site.send(path, body, size=2 * MIB, end=end).status != 200
+    assert site.send(path, body).body == digest([body])
+    starts = site.starts
+    assert site.send(path, body, size=2 * MIB, end=end).status in (400, None)
+    assert (site.send(path, body).body, site.starts) == (digest([body]), starts)
+
+
+def test_a_route_that_reads_a_part_of_its_body_is_compared_by_that_part(site):
+    body = bytes(17 * MIB)
+    changed = body[: 4 * MIB] + b"!" + body[4 * MIB + 1 :]
+    sent = [
+        site.send("/head", each, chunk_bytes=size)
+        for each, size in ((body, 300_001), (body, 70_000), (changed, MIB))
+    ]
+    assert ([each.status for each in sent], site.starts) == ([200, 200, 422], 1)
+
+
+def test_a_route_reads_its_whole_body_after_run_has_replayed(site):
+    body = random.randbytes(17 * MIB)
+    for chunk_bytes in 900_000, 64 * 1024:
+        assert site.send("/after", body, chunk_bytes=chunk_bytes).body == digest([body])
+    assert site.starts == 1
+
+
+def test_a_form_above_16_mib_is_compared_without_its_boundary(site):
+    statuses = [
+        site.send(
+            "/form", *encode_form(("photo", bytes(17 * MIB) + end), boundary=letter * 32)
+        ).status
+        for end, letter in ((b"a", "q"), (b"a", "r"), (b"b", "q"))
+    ]
+    assert (statuses, site.starts) == ([200, 200, 422], 1)
+
+
+@on_wsgi
+def test_a_large_urlencoded_form_with_a_token_is_compared_to_its_end(site):
+    field = b"csrfmiddlewaretoken" if DJANGO_DATABASE else b"csrf_token"
+    body = b"%b=one&image=%b" % (field, b"x" * 2 * MIB)
+    headers = {"content-type": "application/x-www-form-urlencoded"}
+    assert [site.send("/deny", body + end, headers).status for end in (b"a", b"b")] == [403, 422]
+
+
+def test_an_upload_that_an_earlier_release_stored_without_a_mark_is_replayed(site):
+    body = bytes(17 * MIB)
+    site.send("/raw", body)
+    with site.engine.begin() as conn:
+        conn.exec_driver_sql(
+            "UPDATE landed_idempotency_keys SET fingerprint = ?", (bytes.fromhex(STORED_BY_0_6),)
+        )
+    assert (site.send("/raw", body).body, site.starts) == (digest([body]), 1)
+
+
+@pytest.mark.parametrize("path", ["/raw", "/inside"])
+def test_a_large_upload_and_its_retry_need_little_memory(site, path):
+    body = bytes(40 * MIB)
+    site.send(path, b"", {"idempotency-key": "first"})  # imports, and creates the tables
+    tracemalloc.start()
+    try:
+        assert [site.send(path, body).status for _ in range(2)] == [200, 200]
+        assert tracemalloc.get_traced_memory()[1] < 10 * MIB
+    finally:
+        tracemalloc.stop()
 
 
 if DJANGO_DATABASE:

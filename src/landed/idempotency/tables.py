@@ -51,7 +51,8 @@ keys: Final = Table(
         CheckConstraint("state IN ('started', 'response', 'value', 'rejected', 'tombstoned')"),
         nullable=False,
     ),
-    Column("fingerprint", LargeBinary, nullable=False),  # keyed with the idempotency key
+    # Keyed with the idempotency key. The mark of an upload may follow its 32 bytes.
+    Column("fingerprint", LargeBinary, nullable=False),
     Column("status", Integer),
     # Encrypted with the idempotency key. NULL after erasure, or if it was too large.
     Column("outcome", PAYLOAD),

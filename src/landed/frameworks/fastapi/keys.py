@@ -12,12 +12,14 @@ from typing import Annotated, Any, Final
 from fastapi import Depends, Header, Request
 
 from landed._internal.annotations import resolve_annotation, signature_of
+from landed._internal.bodies import parse_length
 from landed._internal.config import HIDDEN
 from landed._internal.errors import PROBLEM_TYPE, ConfigurationError, Problem
 from landed.frameworks.fastapi.middleware import AsgiAttempt
 from landed.idempotency.keys import Key, KeyedRequest, identify, mint_request
 from landed.idempotency.once import ATTEMPT, FASTAPI_PARAMETER, Caller, RequestAttempt, Route
 from landed.idempotency.requests import SAFE_METHODS, hash_request
+from landed.idempotency.uploads import find_upload
 
 _HASHED: Final = ("host", "content-type", "content-length")
 _PARAMETER: Final = re.compile(r"\{(\w+)")
@@ -134,11 +136,12 @@ async def _read_request(request: Request, attempt: AsgiAttempt, user: object) ->
     path = scope["path"]
     query = scope["query_string"].decode("latin-1")
     host, content_type, length = (request.headers.get(name, "") for name in _HASHED)
-    prefix, upload_digest = await attempt.await_body(request)
+    body, upload_digest = await attempt.await_body(request)
     fingerprints = hash_request(
-        method, host, path, query, content_type, prefix, length, upload_digest
+        method, host, path, query, content_type, body.prefix, length, upload_digest
     )
-    return KeyedRequest(identity, fingerprints, f"{method} {_name_route(request)}", path)
+    upload = find_upload(body, parse_length(length), upload_digest, attempt.read_until_sync)
+    return KeyedRequest(identity, fingerprints, f"{method} {_name_route(request)}", path, upload)
 
 
 def _name_route(request: Request) -> str:
