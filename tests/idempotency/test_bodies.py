@@ -22,6 +22,7 @@ from hypothesis import HealthCheck, example, given, settings
 from hypothesis import strategies as st
 from sqlalchemy import make_url
 
+from landed.db.types import use_main_schema
 from landed.idempotency.records import erase_expired
 from tests.idempotency import body_sites, sites
 from tests.idempotency.body_sites import digest
@@ -367,6 +368,7 @@ def test_all_that_a_route_has_read_is_compared_with_its_retry(site, path, size, 
         assert site.send(path, body, headers, chunk_bytes=chunk_bytes).body == digest([body])
     others = [body[:-1] + b"b", body + b"a", body + bytes(MIB), body[:-1]]
     assert [site.send(path, other, headers).status for other in others] == [422] * 4
+    use_main_schema(site.engine.dialect)
     with site.engine.begin() as conn:
         erase_expired(conn, -(10**6), rows_max=1)
     assert (site.send(path, others[0], headers).status, site.starts) == (422, 1)
