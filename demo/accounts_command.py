@@ -64,9 +64,9 @@ def accounts(
         ),
     ] = False,
     window: Annotated[
-        float,
-        typer.Option("--window", metavar="S", help="How long an idempotency key is retained."),
-    ] = 90.0,
+        float | None,
+        typer.Option("--window", metavar="S", help="Forget an idempotency key after this time."),
+    ] = None,
     deadline: Annotated[
         float,
         typer.Option(

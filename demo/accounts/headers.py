@@ -54,8 +54,8 @@ class ReplicaHeaders(NamedTuple):
     """The replica's values for the headers of every response."""
 
     name: str
-    window_s: float
-    """How long a key is guaranteed to be retained."""
+    window_s: float | None
+    """How long a key is guaranteed to be retained, or None if it never expires."""
 
 
 class RequestContext:
@@ -108,7 +108,8 @@ def add_headers(
     if key is not None:
         headers.setdefault("Idempotency-Key", key)
         headers.setdefault("Idempotency-Replayed", "false")
-        headers.setdefault("Idempotency-Window", f"{replica.window_s:.15g}")
+        if replica.window_s is not None:
+            headers.setdefault("Idempotency-Window", f"{replica.window_s:.15g}")
 
 
 def _readable_key(scope: MutableMapping[str, Any]) -> str | None:

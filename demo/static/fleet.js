@@ -103,6 +103,6 @@ await showProcesses();
 await showPeople();
 const info = await retry(() => get("api/info"));
 $("how").replaceChildren(...details([
-  ["Idempotency window", `${info.windowSeconds} s`], ["Balances are stored", info.backend === "memory" ? "in the memory of each replica" : "in a database"],
+  ["Idempotency window", info.windowSeconds === null ? "unlimited" : `${info.windowSeconds} s`], ["Balances are stored", info.backend === "memory" ? "in the memory of each replica" : "in a database"],
   ["Client id", `${info.clientId}, the same on both replicas, so they share one series of sequences`],
 ]));

@@ -28,6 +28,7 @@ KEY = account_key(ACCOUNT)
 ID = EventId(UUID(int=1001))
 OTHER = EventId(UUID(int=1002))
 IDENTITY = ServiceIdentity.from_config(UUID(int=5))
+WINDOW = RetryPolicy(window_s=90)
 SCANNING = RetryPolicy(
     deadline_s=2, attempt_timeout_s=1, window_s=4, window_margin_s=1, scan_horizon_s=3600
 )
@@ -57,7 +58,7 @@ def replica(log, policy=None):
         identity=IDENTITY,
         projection=MemoryProjection(clock=simulated.sim_loop().clock()),
         domain=Accounts(),
-        policy=policy or RetryPolicy(),
+        policy=policy or WINDOW,
         rng=Random(1),
     )
 
@@ -185,7 +186,7 @@ async def retried_on_a_paused_host(span_s):
 
 async def test_a_retry_on_a_host_paused_beyond_the_idempotency_window_executes_again():
     """This is a documented limit. A retry that waits on a paused host equals one that is sent late."""
-    window_s = RetryPolicy().window_s
+    window_s = WINDOW.window_s
     assert ResponseSource.ORIGINAL is await retried_on_a_paused_host(window_s / 2)
     assert ResponseSource.FRESH is await retried_on_a_paused_host(window_s * 2)
 

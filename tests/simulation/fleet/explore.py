@@ -64,7 +64,7 @@ def simulate(plan: RunPlan, *, reports_arrivals: bool = True) -> RunResult:
     collect_if_due()
     history = History(
         service=SERVICE,
-        window_s=plan.policy.window_s,
+        window_s=plan.policy.window_s or float("inf"),
         names=_short_names((*plan.keys, *plan.writer_keys)),
     )
     history.requests = [request for requests in plan.callers for request in requests]

@@ -194,7 +194,7 @@ class SimulatedRun:
         if not any(uses):
             return True
         policy = self._plan.policy
-        promised_s = max(policy.window_s, policy.scan_horizon_s or 0.0)
+        promised_s = max(policy.window_s or float("inf"), policy.scan_horizon_s or 0.0)
         return sim_loop().time() + policy.deadline_s < min(filter(None, uses)) + promised_s
 
     async def _read_balance(self, rng: Random) -> None:

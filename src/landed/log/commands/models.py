@@ -17,6 +17,7 @@ from uuid import UUID, uuid5
 
 from landed._internal.errors import ConfigurationError
 from landed.log.ids import AggregateKey, ClientId, EventId, dashed_uuid
+from landed.log.projections.base import PERMANENT_MS
 
 # --- Commands and the decisions that they return.
 #
@@ -474,8 +475,7 @@ def _parse_client_id(text: str | UUID) -> ClientId:
 class RetryPolicy:
     """Retry limits and timeouts for executing commands with ``SafeLoop``, in seconds.
 
-    Use the same policy on all instances of your service. Your API's clients depend on ``window_s``,
-    which is how long a retried request gets the original result.
+    Use the same policy on all instances of your service.
 
     Raises:
         ConfigurationError: A value is out of range, ``deadline_s + window_margin_s`` exceeds
@@ -486,19 +486,22 @@ class RetryPolicy:
     deadline_s: float = 20.0
     """Time limit for the whole call.
 
-    It must fit in the window, so that results outlive all attempts.
+    It must fit in ``window_s``, so that results outlive all attempts.
     """
     attempt_timeout_s: float = 5.0
     """Timeout for each request to the log."""
     backoff_first_s: float = 0.05
     """Upper bound of the first random backoff delay. It doubles after each attempt."""
     backoff_max_s: float = 1.0
-    window_s: float = 90.0
-    """How long a retry receives the original result. It is meant for transport-level retries."""
+    window_s: float | None = None
+    """How long a retry receives the original result. A later one is executed again.
+
+    With None, a retry of any age is recognized.
+    """
     window_margin_s: float = 10.0
-    """Additional time for which results are retained. Clients must not rely on it."""
+    """How long results are retained after ``window_s``. Clients must not rely on it."""
     scan_horizon_s: float | None = None
-    """How far back to scan the log for a request whose result expired.
+    """How far back to scan the log for a request that is older than ``window_s``.
 
     This costs one more read per new request. None disables the scan.
     """
@@ -507,20 +510,18 @@ class RetryPolicy:
         if self.attempts_max < 1:
             raise ConfigurationError(f"attempts_max must be at least 1, not {self.attempts_max}.")
         for name in ("deadline_s", "attempt_timeout_s", "backoff_first_s", "window_s"):
-            if not getattr(self, name) > 0:
-                raise ConfigurationError(f"{name} must be above 0, not {getattr(self, name)}.")
+            if (value := getattr(self, name)) is not None and not value > 0:
+                raise ConfigurationError(f"{name} must be above 0, not {value}.")
         for name in ("window_s", "window_margin_s", "backoff_max_s"):
-            if not math.isfinite(getattr(self, name)):
-                raise ConfigurationError(
-                    f"{name} must be a finite number of seconds, not {getattr(self, name)}."
-                )
+            if (value := getattr(self, name)) is not None and not math.isfinite(value):
+                raise ConfigurationError(f"{name} must be a finite number of seconds, not {value}.")
         if self.window_margin_s < 0 or self.backoff_max_s < self.backoff_first_s:
             raise ConfigurationError(
                 "window_margin_s must not be negative, and backoff_max_s must be at least "
                 f"backoff_first_s. Got window_margin_s={self.window_margin_s}, "
                 f"backoff_max_s={self.backoff_max_s} and backoff_first_s={self.backoff_first_s}."
             )
-        if self.deadline_s + self.window_margin_s > self.window_s:
+        if self.window_s is not None and self.deadline_s + self.window_margin_s > self.window_s:
             raise ConfigurationError(
                 f"deadline_s + window_margin_s must fit into window_s, but {self.deadline_s} + "
                 f"{self.window_margin_s} > {self.window_s}. A retry could then run after the "
@@ -539,4 +540,6 @@ class RetryPolicy:
     @property
     def life_ms(self) -> float:
         """How long a command's result is kept for replay to retries, in milliseconds."""
+        if self.window_s is None:
+            return PERMANENT_MS
         return (self.window_s + self.window_margin_s) * 1000.0

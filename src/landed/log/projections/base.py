@@ -1,6 +1,6 @@
 """The ``Domain`` and ``Projection`` protocols, and the fold that all projections share.
 
-A projection stores an aggregate's cursor together with the results of recent requests. It must
+A projection stores an aggregate's cursor together with the results of its requests. It must
 update both atomically, because a result is lost if the cursor passes its event without storing it.
 """
 
@@ -128,7 +128,7 @@ class Advance(NamedTuple, Generic[S]):
 
 
 class Projection(Protocol[S]):
-    """A store for each aggregate's latest state and version, and for the results of recent commands.
+    """A store for each aggregate's latest state and version, and for the results of its commands.
 
     Each method is one transaction. Storage failures are raised as ``StorageError``.
     """
@@ -138,7 +138,8 @@ class Projection(Protocol[S]):
     ) -> tuple[View[S], ...]:
         """Return the stored state of each aggregate, in the order of ``keys``.
 
-        If the command with ``event_id`` has already run, its stored result is included.
+        If the command with ``event_id`` has already run, its stored result is included. A projection
+        that has dropped an unexpired result returns version 0 instead, so that the events are read again.
 
         An unknown key has the initial state at version 0.
         """
@@ -185,6 +186,9 @@ class Projection(Protocol[S]):
 #
 # Ages use the log's timestamps, and remaining lifetimes use a monotonic clock. An incorrect wall
 # clock on a replica therefore cannot shorten the retry window.
+
+PERMANENT_MS: Final = 100 * 365 * 86_400_000.0
+"""The lifetime of a result without a window. It is finite, so that a projection can store it as a time."""
 
 
 class ExpiringResult(NamedTuple, Generic[S]):

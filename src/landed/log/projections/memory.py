@@ -12,7 +12,15 @@ from uuid import UUID
 
 from landed._internal.clock import Clock, SystemClock
 from landed.log.ids import AggregateKey, EventId
-from landed.log.projections.base import Advance, Domain, ExpiringResult, ResultEntry, View, merge
+from landed.log.projections.base import (
+    PERMANENT_MS,
+    Advance,
+    Domain,
+    ExpiringResult,
+    ResultEntry,
+    View,
+    merge,
+)
 
 S = TypeVar("S")
 
@@ -21,10 +29,32 @@ AGGREGATES_MAX: Final = 100_000
 """The default capacity. It takes about 100 MB with small states."""
 _SWEEP_MIN: Final = 64
 """Expired results are not swept while an aggregate has fewer results than this."""
+_RECENT_MS: Final = 100_000
+"""How long a permanent result is held in full. Most retries arrive within this time."""
+_BUCKETS: Final = 64
+
+
+class _EventIds:
+    """A set of event ids that takes 8 bytes for each. It may rarely contain an id that was never added."""
+
+    __slots__ = ("_buckets",)
+
+    def __init__(self) -> None:
+        self._buckets: dict[int, bytearray] = {}
+
+    def add(self, event_id: EventId) -> None:
+        digest = hash(event_id.bytes)
+        bucket = self._buckets.setdefault(digest % _BUCKETS, bytearray())
+        if (packed := digest.to_bytes(8, signed=True)) not in bucket:
+            bucket += packed
+
+    def __contains__(self, event_id: EventId) -> bool:
+        digest = hash(event_id.bytes)
+        return digest.to_bytes(8, signed=True) in self._buckets.get(digest % _BUCKETS, b"")
 
 
 class _Aggregate(Generic[S]):
-    """One aggregate's state, version and recent command results.
+    """One aggregate's state, version, recent command results, and the ids of older commands.
 
     They are always evicted together.
     """
@@ -33,6 +63,7 @@ class _Aggregate(Generic[S]):
         "client_seq",
         "client_seq_floor",
         "newest_ms",
+        "permanent_ids",
         "recorded_results",
         "state",
         "sweep_at",
@@ -48,13 +79,22 @@ class _Aggregate(Generic[S]):
         self.newest_ms = 0
         self.recorded_results: dict[int, ExpiringResult[S]] = {}
         """Keyed by the event id as an integer, which hashes faster than a UUID."""
+        self.permanent_ids: _EventIds | None = None
+        """The commands whose results never expire, although ``recorded_results`` drops them."""
         self.sweep_at = _SWEEP_MIN
 
     def store_results(self, entries: Iterable[ResultEntry[S]], now_ms: float) -> None:
         """Add command results to this aggregate's cache, occasionally deleting the expired ones."""
         for event_id, recorded, life_ms in entries:
+            held_ms = life_ms
+            if life_ms > PERMANENT_MS / 2:  # its age has been subtracted
+                self.permanent_ids = self.permanent_ids or _EventIds()
+                self.permanent_ids.add(event_id)
+                held_ms = _RECENT_MS - (PERMANENT_MS - life_ms)
+                if held_ms <= 0:
+                    continue
             stored = self.recorded_results.get(event_id.int)
-            entry = ExpiringResult(recorded, now_ms + life_ms)
+            entry = ExpiringResult(recorded, now_ms + held_ms)
             self.recorded_results[event_id.int] = entry if stored is None else merge(stored, entry)
         if len(self.recorded_results) >= self.sweep_at:
             self.recorded_results = {
@@ -75,7 +115,8 @@ class MemoryProjection(Generic[S]):
     """An in-memory cache of the states and command results of up to ``aggregates_max`` aggregates.
 
     The least recently used aggregate is evicted. On its next use, its state and results are rebuilt
-    from its events.
+    from its events. Without ``RetryPolicy.window_s``, a result is reduced to 8 bytes after 100 seconds,
+    and a later retry rebuilds it in the same way.
     """
 
     def __init__(self, *, aggregates_max: int = AGGREGATES_MAX, clock: Clock | None = None) -> None:
@@ -153,6 +194,11 @@ class MemoryProjection(Generic[S]):
         entry = None if event_id is None else aggregate.recorded_results.get(event_id.int)
         if entry is not None and entry.expires_at_ms <= self._clock.monotonic_ms():
             entry = None
+        is_dropped = (
+            entry is None and event_id is not None and event_id in (aggregate.permanent_ids or ())
+        )
+        if is_dropped:
+            return View(key, domain.initial(key), 0, 0, aggregate.client_seq_floor, 0, None)
         return View(
             key,
             aggregate.state if aggregate.version else domain.initial(key),

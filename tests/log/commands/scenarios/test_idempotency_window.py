@@ -4,16 +4,37 @@ from __future__ import annotations
 
 import pytest
 
-from landed.log.commands.models import ResponseSource
-from tests.log.commands.scenarios.fleet import X, expect_done, key, open_fleet
+from landed.log import RetryPolicy
+from landed.log.commands.models import KeyReused, ResponseSource
+from tests.log.commands.scenarios.fleet import X, Y, expect_done, key, open_fleet
 
 DAY_MS = 86_400_000
+WINDOW = RetryPolicy(window_s=90.0)
 RETENTION_S = 100.0
-"""The default policy's idempotency window plus its margin."""
+"""That window plus its margin."""
+
+
+@pytest.mark.parametrize("age_s", [135.0, 30 * 86_400.0])
+async def test_by_default_a_late_retry_gets_its_original_response_on_every_replica(age_s) -> None:
+    async with open_fleet(3) as fleet:
+        a, b, c = fleet.replicas
+        first = expect_done(await a.transfer(X, Y, 30, key("K1")))
+        await b.loop.read_state(b.key_of(X))
+        await fleet.pass_time(age_s)
+        for number in range(70):  # enough for a sweep of the results in memory
+            await a.deposit(X, 1, key(f"newer {number}"))
+        await c.loop.read_state(c.key_of(X))
+        await c.loop.read_state(c.key_of(Y))
+        for replica in (a, b, c):
+            again = expect_done(await replica.transfer(X, Y, 30, key("K1")))
+            assert (again.source, again.results) == (ResponseSource.ORIGINAL, first.results)
+            assert isinstance(await replica.transfer(X, Y, 31, key("K1")), KeyReused)
+        assert await fleet.count(key("K1")) == 1
+        assert expect_done(await a.deposit(X, 1, key("next"))).result.balance_cents == 141
 
 
 async def test_a_retry_is_replayed_within_the_idempotency_window_and_executed_after_it() -> None:
-    async with open_fleet(2) as fleet:
+    async with open_fleet(2, policy=WINDOW) as fleet:
         a, b = fleet.replicas
         first = expect_done(await a.deposit(X, 50, key("K1")))
         await fleet.pass_time(89.0)
@@ -31,7 +52,7 @@ async def test_a_retry_is_replayed_within_the_idempotency_window_and_executed_af
 async def test_a_wall_clock_jump_on_a_replica_does_not_shorten_the_idempotency_window(
     step_ms: int,
 ) -> None:
-    async with open_fleet(2) as fleet:
+    async with open_fleet(2, policy=WINDOW) as fleet:
         a, b = fleet.replicas
         b.clock.step_wall(-step_ms)
         first = expect_done(await a.deposit(X, 50, key("K1")))
@@ -46,7 +67,7 @@ async def test_a_wall_clock_jump_on_a_replica_does_not_shorten_the_idempotency_w
 
 
 async def test_a_stored_response_lasts_the_whole_idempotency_window_on_a_long_idle_account():
-    async with open_fleet(1) as fleet:
+    async with open_fleet(1, policy=WINDOW) as fleet:
         (a,) = fleet.replicas
         await a.loop.read_state(a.key_of(X))
         await fleet.pass_time(86_400.0)
@@ -57,7 +78,7 @@ async def test_a_stored_response_lasts_the_whole_idempotency_window_on_a_long_id
 
 
 async def test_a_response_rebuilt_on_another_replica_expires_relative_to_its_events_commit_time():
-    async with open_fleet(2) as fleet:
+    async with open_fleet(2, policy=WINDOW) as fleet:
         a, b = fleet.replicas
         b.reset_projection()
         await a.deposit(X, 50, key("K1"))
@@ -76,7 +97,7 @@ async def test_a_response_rebuilt_on_another_replica_expires_relative_to_its_eve
 async def test_a_process_pause_after_the_write_does_not_extend_the_idempotency_window(
     monkeypatch,
 ) -> None:
-    async with open_fleet(1) as fleet:
+    async with open_fleet(1, policy=WINDOW) as fleet:
         (a,) = fleet.replicas
         write = a.log.write
 

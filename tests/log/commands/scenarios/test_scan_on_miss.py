@@ -8,7 +8,7 @@ from landed.log import RetryPolicy
 from landed.log.commands.models import KeyReused, ResponseSource
 from tests.log.commands.scenarios.fleet import X, Y, expect_done, key, open_fleet
 
-SCAN_ONE_HOUR = RetryPolicy(scan_horizon_s=3600.0)
+SCAN_ONE_HOUR = RetryPolicy(window_s=90.0, scan_horizon_s=3600.0)
 
 
 @pytest.mark.parametrize("step_ms", [0, 86_400_000, -86_400_000])
