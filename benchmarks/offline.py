@@ -50,7 +50,9 @@ SALE = Sold("espresso", 250)
 landed = Landed("bench", caller="anonymous")
 store = Store(landed, os.environ.get(_LOG_URL, "memory:"))
 tills = store.aggregate("till", Till(), evolve)
-gateway = store.offline_gateway(events=[Sold], key=lambda _user, name: tills[name])
+gateway = store.offline_gateway(
+    events=[Sold], key=lambda _user, name: tills[name], check=lambda *_: None
+)
 app = FastAPI()
 app.include_router(gateway.fastapi_router())
 

@@ -27,6 +27,7 @@ from landed import (
     Operator,
     PayloadMismatchError,
     ReceivedEvent,
+    Rejected,
     Result,
 )
 from landed.aggregates import Event, Store, Value
@@ -381,9 +382,17 @@ def evolve(state: ShoppingList, event: Added | Bought) -> ShoppingList:
     return ShoppingList(items, (*state.history, f"{event.by} {verb} {event.what}"))
 
 
+def check(_user: str, _name: str, event: Added | Bought, _state: ShoppingList) -> None:
+    """Reject a change whose text would not fit on a phone."""
+    if len(event.what) > 200:
+        raise Rejected("too_long", status=422)
+
+
 store = Store(Landed("demo phones", caller=phone), f"{DATABASE}-lists")
 lists = store.aggregate("list", ShoppingList(), evolve)
-gateway = store.offline_gateway(events=[Added, Bought], key=lambda _user, name: lists[name])
+gateway = store.offline_gateway(
+    events=[Added, Bought], key=lambda _user, name: lists[name], check=check
+)
 app.include_router(gateway.fastapi_router(), prefix="/lists/offline")
 
 

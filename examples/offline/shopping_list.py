@@ -6,7 +6,7 @@ from pathlib import Path
 from fastapi import FastAPI
 from fastapi.responses import FileResponse
 
-from landed import Landed
+from landed import Landed, Rejected
 from landed.aggregates import Event, Store, Value
 
 
@@ -30,10 +30,17 @@ def evolve(state: ShoppingList, event: Added | Bought) -> ShoppingList:
     return ShoppingList({item: what for item, what in state.items.items() if item != event.item})
 
 
+def check(_user: str, _name: str, event: Added | Bought, state: ShoppingList) -> None:
+    if isinstance(event, Added) and (len(event.what) > 200 or len(state.items) >= 1000):
+        raise Rejected("too_long", status=422)
+
+
 store = Store(Landed("groceries", caller="anonymous"), "sqlite:///groceries.sqlite")
 lists = store.aggregate("list", ShoppingList(), evolve)
 
-gateway = store.offline_gateway(events=[Added, Bought], key=lambda user, name: lists[name])
+gateway = store.offline_gateway(
+    events=[Added, Bought], key=lambda user, name: lists[name], check=check
+)
 
 app = FastAPI()
 app.include_router(gateway.fastapi_router(), prefix="/offline")  # open to all users

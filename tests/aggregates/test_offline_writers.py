@@ -35,7 +35,9 @@ class Browser:
 
     def __init__(self, store: Store, aggregate, *names: str, **data: object) -> None:
         gateway = store.offline_gateway(
-            events=[Issued, Added, Removed], key=lambda _user, name: aggregate[name]
+            events=[Issued, Added, Removed],
+            key=lambda _user, name: aggregate[name],
+            check=lambda *_: None,
         )
         self.app = FastAPI()
         self.app.include_router(gateway.fastapi_router())

@@ -388,7 +388,10 @@ async def test_a_projection_continues_after_the_restore_of_an_erased_upload(app_
     """An upload has no receipt, so only its journal entry shows that the restore has not lost it."""
     async with Release(app_db) as release:
         gateway = release.store.offline_gateway(
-            events=[Moved], key=lambda _, name: release.purses[name], caller=lambda: "ann"
+            events=[Moved],
+            key=lambda _, name: release.purses[name],
+            check=lambda *_: None,
+            caller=lambda: "ann",
         )
         app = flask.Flask("shop")
         app.register_blueprint(gateway.flask_blueprint())

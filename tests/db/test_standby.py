@@ -102,7 +102,10 @@ class Shop:
             await store.execute(self.cards[name], issue, 1, key=key)
 
         gateway = store.offline_gateway(
-            events=[Issued], key=lambda _user, name: self.cards[name], caller=lambda: "ann"
+            events=[Issued],
+            key=lambda _user, name: self.cards[name],
+            check=lambda *_: None,
+            caller=lambda: "ann",
         )
         self.app.include_router(gateway.fastapi_router())
         install(landed, self.app)

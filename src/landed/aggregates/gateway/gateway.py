@@ -53,6 +53,10 @@ from landed.log.offline.protocol import BODY_BYTES_MAX, DATA_BYTES_MAX, Upload, 
 
 T = TypeVar("T")
 
+_NO_CHECK: Final = (
+    "A gateway needs check=, because no command runs for the events of its clients. Write `def "
+    "check(user, name, event, state)`, and raise Rejected there for a value such as a negative amount."
+)
 _CHECKS_MAX: Final = 10
 """How often one request checks its events, if other writers keep changing the aggregate."""
 _ON_LOOP_BYTES_MAX: Final = 4_096
@@ -77,8 +81,10 @@ class Gateway:
         caller: Caller,
         events: Iterable[type[Event]],
         key: Callable[[Any, str], Any],
-        check: Callable[[Any, str, Any, Any], Any] | None,
+        check: Callable[[Any, str, Any, Any], Any],
     ) -> None:
+        if not callable(check):
+            raise ConfigurationError(_NO_CHECK)
         self._names = names
         self._log = log
         self._locate = locate
@@ -269,7 +275,7 @@ class Gateway:
         """Return the part of a plan that the application's check accepts in the current state."""
         destination = plan.destination
         events = plan.events
-        if self._check is None or destination is None or not events:
+        if destination is None or not events:
             return plan
 
         async def read(executor: CommandExecutor) -> tuple[Folder, FoldedState, int]:
@@ -301,7 +307,6 @@ class Gateway:
         return await _call_off_loop(lambda: blocking.run_blocking(check_prefix()))
 
     async def _run_check(self, caller: Any, name: str, event: Event, state: Any) -> None:
-        assert self._check is not None
         result = self._check(caller, name, event, state)
         if inspect.iscoroutinefunction(self._check):
             result = await result

@@ -65,7 +65,7 @@ class Plan(NamedTuple):
     verdict: Verdict | None
     """The reason why the event after ``events`` is not among them, if there is one."""
     checked_version: int | None = None
-    """The aggregate's version in the log that the application's check has seen, if there is a check."""
+    """The aggregate's version in the log that the application's check has seen."""
 
     def cut(self, count: int, verdict: Verdict | None = None) -> Plan:
         """Return the plan for the first ``count`` events. ``verdict`` is that of the next, if known."""

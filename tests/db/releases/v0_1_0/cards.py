@@ -62,7 +62,9 @@ class Cards:
 
         app = Flask("cards")
         init_app(self.landed, app)
-        gateway = store.offline_gateway(events=[Added], key=lambda user, name: cards[name])
+        gateway = store.offline_gateway(
+            events=[Added], key=lambda user, name: cards[name], check=lambda *_: None
+        )
         app.register_blueprint(gateway.flask_blueprint(), url_prefix="/offline")
         self.http = httpx.Client(
             transport=httpx.WSGITransport(app), base_url="http://cards.example/offline"
