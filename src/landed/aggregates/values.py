@@ -150,6 +150,7 @@ class Value(metaclass=_ValueType):
 
     __slots__ = ()
     __landed_fields__: ClassVar[Mapping[str, ValueCodec]] = {}
+    __landed_hints__: ClassVar[Mapping[str, Any]] = {}
     __landed_name__: ClassVar[str | None] = None
     __landed_upcasts__: ClassVar[tuple[Upcast, ...]] = ()
 
@@ -264,6 +265,7 @@ def _compile_fields(kind: Any, scope: Mapping[str, Any]) -> dict[str, ValueCodec
         hints = typing.get_type_hints(kind, localns={**scope, kind.__name__: kind})
     except NameError as error:
         raise TypeError(f"{kind.__name__}: {error}. Define that class first.") from None
+    kind.__landed_hints__ = hints
     codecs = {}
     for field in dataclasses.fields(kind):
         try:
