@@ -5,6 +5,7 @@ import io
 import os
 import random
 import threading
+import types
 from contextlib import ExitStack
 from unittest.mock import patch
 
@@ -14,6 +15,8 @@ from django.core import checks
 from django.db import connection, transaction
 from django.http import FileResponse, HttpResponse, StreamingHttpResponse
 from django.test import RequestFactory, override_settings
+from django.urls import path
+from django.utils.decorators import method_decorator
 from django.views import View
 from django.views.decorators.gzip import gzip_page
 from sqlalchemy import make_url
@@ -34,7 +37,8 @@ def site():
 
 
 @pytest.fixture
-def atomic_requests(site):
+def atomic_requests(site, monkeypatch):
+    monkeypatch.setenv("LANDED_DEV", "1")  # otherwise `once` is rejected on SQLite
     with patch.dict(connection.settings_dict, ATOMIC_REQUESTS=True):
         yield
 
@@ -197,3 +201,33 @@ def test_a_retry_gets_every_cookie_of_the_view(site):
     cookies = retry.headers.get_list("set-cookie")
     assert (len(cookies), retry.headers["idempotent-replayed"]) == (2, "true")
     assert cookies == first.headers.get_list("set-cookie")
+
+
+def test_once_is_rejected_in_an_atomic_request_on_sqlite(site):
+    def create(_request):
+        return HttpResponse(status=201)
+
+    class Create(View):
+        post = method_decorator(site.landed.once)(lambda _self, request: create(request))
+
+    views = {
+        "function": site.landed.once(create),
+        "class": Create.as_view(),
+        "fixed": transaction.non_atomic_requests(site.landed.once(transaction.atomic(create))),
+        "repeatable": site.landed.once(on_unknown="retry")(create),
+    }
+    urls = types.ModuleType("urls")
+    urls.urlpatterns = [path(name, view) for name, view in views.items()]
+    with (
+        patch.dict(connection.settings_dict, ATOMIC_REQUESTS=True),
+        override_settings(ROOT_URLCONF=urls),
+    ):
+        ids = [each.id for each in checks.run_checks(tags=["landed"])]
+        statuses = [
+            site.http.post(
+                f"/{name}", headers={"Idempotency-Key": name, "User": site.name}
+            ).status_code
+            for name in views
+        ]
+    expected = (2, [500, 500, 201, 201]) if connection.vendor == "sqlite" else (0, [201] * 4)
+    assert (ids.count("landed.E008"), statuses) == expected

@@ -19,6 +19,7 @@ from functools import cache
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Annotated, Any
+from unittest.mock import patch
 
 import fastapi
 import flask
@@ -509,7 +510,10 @@ def send(program: Program, mode: str, case: str) -> httpx.Response:
 
         connection.settings_dict["ATOMIC_REQUESTS"] = program.owner == "atomic_requests"
         app, url = DJANGO, f"http://shop/{program.framework}/{mode}"
+    # Otherwise `once` is rejected under ATOMIC_REQUESTS on SQLite.
+    variables = {"LANDED_DEV": "1"} if program.owner == "atomic_requests" else {}
     try:
-        return httpx.Client(transport=httpx.WSGITransport(app)).post(url, **request)
+        with patch.dict(os.environ, variables):
+            return httpx.Client(transport=httpx.WSGITransport(app)).post(url, **request)
     except sa.exc.IntegrityError:  # from a teardown function; a server responds with 500
         return httpx.Response(500)

@@ -20,6 +20,7 @@ from landed.idempotency.once import (
     ATTEMPT,
     DECORATED,
     FASTAPI_PARAMETER,
+    ROUTE,
     WRAPPERS,
     Caller,
     RequestAttempt,
@@ -104,6 +105,7 @@ def _protect(function: Callable[..., Any], route: Route) -> Callable[..., Any]:
         wrapper.__signature__ = add_dependency(function, route)
     if inspect.isfunction(function):
         DECORATED.add(function)
+    setattr(wrapper, ROUTE, route)
     WRAPPERS.add(wrapper)
     return wrapper  # type: ignore[no-any-return]
 

@@ -30,7 +30,7 @@ class DjangoKeyStore(KeyStore):
 
     def __init__(self, name: str, alias: str, create_runtime: Callable[[], Runtime]) -> None:
         super().__init__(name, None, create_runtime, auto_migrate=False)
-        self._alias = alias
+        self.alias = alias
 
     @property
     def _is_in_test(self) -> bool:
@@ -38,12 +38,12 @@ class DjangoKeyStore(KeyStore):
 
     def run_implicitly(self, call: KeyedCall) -> Any:
         """Run a call in an ``atomic`` block. It commits with the outermost one."""
-        wrapper = connections[self._alias]
+        wrapper = connections[self.alias]
         try:
             with ExitStack() as committing, ExitStack() as block:
                 with reporting_outages(Error):
                     wrapper.close_if_health_check_failed()
-                    block.enter_context(transaction.atomic(self._alias))
+                    block.enter_context(transaction.atomic(self.alias))
                     with self._connection() as conn:
                         is_owned = call.take(conn, time.sleep)
                 result = self._invoke(call) if is_owned else call.replay()
@@ -61,7 +61,7 @@ class DjangoKeyStore(KeyStore):
     def _invoke(self, call: KeyedCall) -> Any:
         with call.running():
             value = call.invoke()
-        if transaction.get_rollback(self._alias):
+        if transaction.get_rollback(self.alias):
             raise ConfigurationError(
                 f"{call.name} returned, but its transaction is marked for rollback, so nothing is saved. "
                 "Raise Rejected, or put `with transaction.atomic():` inside the `try` that catches a "
@@ -73,7 +73,7 @@ class DjangoKeyStore(KeyStore):
     def _commit_rejection(self, work: Work[T]) -> T:
         """Commit where the rejection survives, also if it now rolls back ``ATOMIC_REQUESTS``."""
         with reporting_outages(Error):  # this may connect
-            is_autocommit = transaction.get_autocommit(self._alias)
+            is_autocommit = transaction.get_autocommit(self.alias)
         return self._run_atomically(work) if is_autocommit else self.commit_sync(work)
 
     def fence(self, db: Any, resource: str, version: int) -> None:
@@ -85,7 +85,7 @@ class DjangoKeyStore(KeyStore):
         self, work: Work[T], *, needs_transaction: bool = True, priority: Priority = Priority.NORMAL
     ) -> T:
         """Commit ``work`` on a connection of Landed's own, unless that could not write or be seen."""
-        wrapper = connections[self._alias]
+        wrapper = connections[self.alias]
         # SQLite has one writer, and a transaction that has read cannot write after another's commit.
         if is_isolated(wrapper) or (wrapper.vendor == "sqlite" and wrapper.in_atomic_block):
             return self._run_atomically(work)
@@ -106,7 +106,7 @@ class DjangoKeyStore(KeyStore):
     def _run_atomically(self, work: Work[T]) -> T:
         with (
             reporting_outages(Error),
-            transaction.atomic(self._alias),
+            transaction.atomic(self.alias),
             self._connection() as conn,
             self.using(conn),
         ):
@@ -114,7 +114,7 @@ class DjangoKeyStore(KeyStore):
 
     @contextmanager
     def _connection(self) -> Iterator[Connection]:
-        with django_errors(connections[self._alias]), borrow(self._alias) as conn:
+        with django_errors(connections[self.alias]), borrow(self.alias) as conn:
             ensure_tables(conn, auto_migrate=False, is_inline=True)
             remember_tables(conn.engine)
             yield conn
