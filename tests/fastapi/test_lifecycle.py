@@ -42,8 +42,8 @@ async def test_a_route_can_enqueue_work_through_an_overridden_session_on_another
         with monkeypatch.context() as production:
             production.delenv("PYTEST_CURRENT_TEST")
             with pytest.raises(ConfigurationError, match="no worker would run"):
-                await shop.post(key="production")
-            assert TestClient(shop.app).post("/", headers={"idempotency-key": "t"}).is_success
+                await shop.post(key="p" * 20)
+            assert TestClient(shop.app).post("/", headers={"idempotency-key": "t" * 20}).is_success
         assert [(await shop.post()).status_code for _ in "ab"] == [200, 200]
         assert db.scalar(select(func.count()).select_from(task_rows)) == 3
     engine.dispose()
