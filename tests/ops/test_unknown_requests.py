@@ -13,13 +13,14 @@ from typing import Annotated
 import httpx
 import pytest
 from fastapi import FastAPI, Header, HTTPException, Response
-from sqlalchemy import create_engine, make_url
+from sqlalchemy import create_engine, make_url, select
 from sqlalchemy.ext.asyncio import create_async_engine
 from sqlalchemy.orm import Session
 
 from landed import Key, Landed, Operator
 from landed._internal import keys as payload_keys
 from landed.fastapi import install
+from landed.idempotency.tables import keys
 from tests.support.internals import run
 from tests.support.stored_values import stored
 
@@ -382,7 +383,8 @@ async def store_result(landed, engine):
 
 
 def is_stored(db):
-    return any(EMAIL.encode() in one for values in stored(db).values() for one in values)
+    with db.engine.connect() as conn:
+        return conn.scalars(select(keys.c.outcome)).one() is not None
 
 
 @pytest.mark.parametrize("is_migrated", [False, True])
