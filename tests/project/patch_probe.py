@@ -41,8 +41,9 @@ REGISTERED = {
     "django.db.backends.signals.connection_created: receivers",
     "django.db.models.signals.post_migrate: receivers",
     "logger django.request: filters and handlers",
+    "logger httpx: filters and handlers",
 }
-"""What "landed.django" in INSTALLED_APPS adds, through Django's documented extension points."""
+"""What Landed, and "landed.django" in INSTALLED_APPS, add through documented extension points."""
 KEY = {"Idempotency-Key": "1"}
 urlpatterns, sent = [], []
 
