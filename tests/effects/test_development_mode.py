@@ -6,6 +6,7 @@ import httpx
 import pytest
 
 from landed import Api
+from landed.db import scripts
 from landed.providers import Stripe
 from tests.support.sample_app import SampleApp
 
@@ -74,3 +75,20 @@ async def test_a_local_database_is_faked_also_after_a_normal_start(
         await laptop.work()
         assert await laptop.read_states() == ["confirmed", "confirmed"]
     assert capsys.readouterr().out.count("pretended: POST") == 2
+
+
+async def test_work_that_an_earlier_release_left_waiting_is_real(app_db, monkeypatch):
+    async with Shop(app_db, monkeypatch, is_dev=False) as web:
+        web.enqueue_all()
+    schema = "landed" if app_db.is_postgres else "main"
+    (seed,) = (
+        statement
+        for statement in scripts.read_changes(app_db.engine.dialect.name, "application", 4)
+        if "credentials/" in statement
+    )
+    with app_db.engine.begin() as conn:
+        conn.exec_driver_sql(f"DELETE FROM {schema}.landed_meta WHERE substr(name, 1, 5) = 'crede'")
+        conn.exec_driver_sql(seed)
+    async with Shop(app_db, monkeypatch, is_dev=True) as laptop:
+        await laptop.work()
+        assert await laptop.read_states() == ["pending", "pending"]

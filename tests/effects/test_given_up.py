@@ -72,3 +72,16 @@ async def test_a_pending_outcome_is_no_rejection_and_tells_the_client_nothing_of
     assert not isinstance(error, Rejected | TimeoutError)
     assert (error.status, error.retryable, error.result.state) == (409, True, "pending")
     assert b"charge" not in error.document()
+
+
+@on_sqlite
+@pytest.mark.parametrize("key", ["{order}", None])
+async def test_a_client_is_told_to_retry_only_if_that_is_the_same_effect(app, key):
+    @app.landed.effect(app.api, key=key)
+    def top_up(api, order: int):
+        return api.post("/top-ups")
+
+    async with app:
+        with pytest.raises(OutcomePendingError) as raised:
+            await top_up.options(wait=0).now(1)
+    assert raised.value.retryable is (key is not None)

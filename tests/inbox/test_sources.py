@@ -616,6 +616,19 @@ async def test_the_api_key_decides_whether_stripes_test_events_are_handled(
         assert (shop.notes(), await shop.incidents()) == (handled, [])
 
 
+@on_sqlite
+async def test_one_live_key_keeps_stripes_test_events_out(
+    app_db: AppDb, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("IN_API_KEY", "sk_test_placeholder")
+    shop = Shop(app_db, Stripe(SECRET))
+    shop.on("paid")
+    shop.landed.effect(Stripe.api("sk_live_x"), key=None, name="refund")(lambda api: api.post("/"))
+    async with shop:
+        await shop.send("test", "paid", {}, livemode=False)
+        assert (shop.notes(), await shop.incidents()) == ([], [])
+
+
 async def test_a_test_event_without_a_key_or_a_mode_waits_for_the_mode(
     app_db: AppDb, monkeypatch: pytest.MonkeyPatch
 ) -> None:

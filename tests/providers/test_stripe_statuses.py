@@ -5,7 +5,7 @@ import pytest
 import requests
 import stripe
 
-from landed import Found, Result
+from landed import Found, Rejected, Result
 from landed.providers import Stripe
 from tests.support.databases import on_sqlite
 from tests.support.effect_shop import DAY, follow_after
@@ -248,3 +248,35 @@ async def test_a_write_through_a_recorded_session_is_followed_too(app_db):
         shop.object["status"] = "succeeded"
         await shop.retry()
         assert (await recorded.get(handle)).value["status"] == "succeeded"
+
+
+@on_sqlite
+@pytest.mark.parametrize(
+    "shape", [lambda s: s, lambda s: {"id": "x_1", "state": s}, lambda s: ["x_1", s]]
+)
+async def test_done_gets_the_final_status_in_place_of_the_returned_one(app_db, shape):
+    def write(api):
+        return shape(refund(api).json()["status"])
+
+    async with Shop(app_db, write, "pending") as shop:
+        await shop.run()
+        assert (await shop.finish("succeeded")).value == shape("succeeded")
+
+
+@on_sqlite
+async def test_a_function_cannot_reject_a_payment_that_is_still_processing(app_db):
+    def write(api):
+        if without_sdk(api).json()["status"] != "succeeded":
+            raise Rejected("declined")
+
+    async with Shop(app_db, write, "processing", "payment_intent") as shop:
+        await shop.run()
+        assert (await shop.finish("succeeded")).succeeded
+
+
+@on_sqlite
+async def test_an_api_without_a_key_follows_the_sdks_payment(app_db, monkeypatch):
+    async with Shop(app_db, with_sdk, "processing", "payment_intent") as shop:
+        shop.api.headers = {}
+        await shop.run()
+        assert (await shop.finish("succeeded")).succeeded

@@ -62,17 +62,17 @@ class OutcomePendingError(Problem):
     """``wait`` or ``now`` has ended without an outcome. The effect may have been executed, or may still be.
 
     Do not compensate, and do not enqueue it under a new key. A route that does not catch this error
-    responds with 409 ``outcome_pending`` and ``Retry-After``.
+    responds with 409 ``outcome_pending`` and ``Retry-After``. After ``now`` with ``key=None``, a retry would
+    be another effect, so that response has no ``Retry-After``.
 
     Attributes:
         result: The effect's last state. Its ``succeeded`` is ``None``.
     """
 
-    def __init__(self, function: str, result: Result) -> None:
-        detail = (
-            "The operation has no result yet. Repeat this request later, and do not start another."
-        )
-        super().__init__(OUTCOME_PENDING, detail, retryable=True)
+    def __init__(self, function: str, result: Result, *, retryable: bool = True) -> None:
+        advice = "Repeat this request later, and do not" if retryable else "Do not repeat it, or"
+        detail = f"The operation has no result yet. {advice} start another."
+        super().__init__(OUTCOME_PENDING, detail, retryable=retryable)
         message = (
             f"{function} {result.key!r} has no outcome for its caller yet (state: {result.state}). It may "
             "have been executed, or may still be. To continue without the outcome, catch "

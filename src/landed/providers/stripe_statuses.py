@@ -84,7 +84,8 @@ def read_write(write: SentWrite, body: bytes, authorization: str | None) -> Obje
         name.lower(): value.decode("latin-1") if isinstance(value, bytes) else value
         for name, value in write.headers.items()
     }
-    if headers.get("authorization") != authorization:  # another account's key, which is not stored
+    # Another account's key is not stored. Without a key of its own, the Api is a fake.
+    if authorization not in (None, headers.get("authorization")):
         return _describe(collection, found, None)
     scope = {name: value for name, value in headers.items() if name in _SCOPE_HEADERS}
     expanded = [("expand[]", value) for name, value in parameters if name.startswith("expand[")]

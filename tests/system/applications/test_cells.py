@@ -168,6 +168,10 @@ def take_one_cell_down(shop):
     assert ("acme", 1) not in shop.charges()
 
     cells.start_database("a")
+    # No worker has witnessed the crash, which would otherwise count as a restored snapshot.
+    shop.run_command(
+        "a", "restore", "--nothing-lost", "--reason", "crash", "--yes"
+    ).check_returncode()
     cells.start_worker("a")
     wait_for("the carrier's retry", lambda: retried() == 200)
     shop.wait_until_paid("acme", 1, 2)

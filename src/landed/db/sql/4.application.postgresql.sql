@@ -8,4 +8,8 @@ CREATE INDEX landed_effects_in_order ON landed.landed_effects (order_domain, ord
 
 DROP INDEX landed.landed_effects_open_order;
 
+-- Earlier releases did not record their credentials, so development mode must take their waiting work for real.
+INSERT INTO landed.landed_meta (name, value)
+SELECT DISTINCT 'credentials/' || replace(queue, 'reconcile:', 'effect:'), '' FROM landed.landed_tasks WHERE kind IN ('effect', 'message') ON CONFLICT DO NOTHING;
+
 INSERT INTO landed.landed_migrations (tables, version, oldest_compatible) VALUES ('core', 4, 4) ON CONFLICT DO NOTHING;

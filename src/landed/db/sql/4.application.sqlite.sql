@@ -5,4 +5,8 @@ CREATE INDEX main.landed_effects_in_order ON landed_effects (order_domain, order
 
 DROP INDEX main.landed_effects_open_order;
 
+-- Earlier releases did not record their credentials, so development mode must take their waiting work for real.
+INSERT INTO main.landed_meta (name, value)
+SELECT DISTINCT 'credentials/' || replace(queue, 'reconcile:', 'effect:'), '' FROM main.landed_tasks WHERE kind IN ('effect', 'message') ON CONFLICT DO NOTHING;
+
 INSERT INTO main.landed_migrations (tables, version, oldest_compatible) VALUES ('core', 4, 4);

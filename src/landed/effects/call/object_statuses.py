@@ -10,7 +10,13 @@ from typing import NamedTuple
 import httpx
 from msgspec.structs import replace
 
-from landed.effects.call.results import Tracking, add_tracking, decode_result, encode_body
+from landed.effects.call.results import (
+    Tracking,
+    add_tracking,
+    decode_result,
+    encode_body,
+    encode_result,
+)
 from landed.effects.rules.states import (
     Accepted,
     EffectReason,
@@ -85,7 +91,7 @@ def outcome_of_status(
     is_object = (
         isinstance(returned, dict) and "object" in returned and returned.get("id") == status.id
     )
-    tracking = replace(status.tracking, updates_value=is_object)
+    tracking = replace(status.tracking, updates_value=is_object, status=status.status)
     return Accepted(code, add_tracking(value, tracking), reason or EffectReason.TRACKED)
 
 
@@ -97,7 +103,10 @@ async def track(
     if response.status_code != 200:
         return Inconclusive(f"reading the object returned status {response.status_code}")
     status = reader.read_tracked(tracking, response.content)
-    result = encode_body(response.content) if tracking.updates_value else value
+    if tracking.updates_value:
+        result = encode_body(response.content)
+    else:
+        result = _update_status(value, tracking.status, status.status)
     match status.progress:
         case Progress.SUCCEEDED:
             return Present(result)
@@ -107,3 +116,15 @@ async def track(
             return InProgress()
         case Progress.NEEDS_ACTION:
             return Inconclusive(f"the object has the status {status.status}")
+
+
+def _update_status(stored: bytes, old: str, new: str) -> bytes:
+    """Return a stored value with the new status, if the function has returned the old one, alone or as a field."""
+    value = decode_result(stored)
+    if value == old:
+        return encode_result(new)
+    if isinstance(value, dict) and old in value.values():
+        return encode_result({name: new if item == old else item for name, item in value.items()})
+    if isinstance(value, list) and old in value:
+        return encode_result([new if item == old else item for item in value])
+    return stored
