@@ -107,7 +107,7 @@ async def test_development_mode_fakes_an_api_that_has_no_api_key_and_returns_a_p
 
     @app.landed.effect(Stripe.api(), key="{order}")
     async def checkout(api, order: int):
-        await api.post("/v1/checkout/sessions", data={"client_reference_id": order})
+        return await api.post("/v1/checkout/sessions", data={"client_reference_id": order})
 
     async with app, app.landed.lifespan():
         page = await checkout.options(wait=60).now(1)

@@ -108,6 +108,8 @@ _create_landed_once = cache(create_landed)
 
 class BodySite:
     is_asgi = False
+    is_writing = False
+    """Whether each route commits a write when it starts."""
 
     def __init__(self, url: sa.URL, stack: ExitStack, *, limit: int | None = None) -> None:
         self.url, self.stack, self.limit = url, stack, limit
@@ -138,7 +140,13 @@ class BodySite:
 
     def start(self, *_db) -> int:
         self.starts += 1
+        if self.is_writing:
+            self.write("DELETE FROM landed_migrations WHERE false")
         return self.starts
+
+    def write(self, statement: str) -> None:
+        with self.engine.begin() as conn:
+            conn.exec_driver_sql(statement)
 
     def send(
         self,
@@ -407,6 +415,12 @@ def prepare_body(get_response):
 
 
 class DjangoBodySite(BodySite):
+    def write(self, statement: str) -> None:
+        from django.db import connection
+
+        with connection.cursor() as cursor:
+            cursor.execute(statement)
+
     def create(self):
         from django.core.files.uploadhandler import TemporaryFileUploadHandler
         from django.core.handlers.asgi import ASGIHandler

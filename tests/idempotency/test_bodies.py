@@ -385,6 +385,14 @@ def test_the_whole_retry_of_an_upload_that_was_cut_off_reaches_the_route(site, p
     assert (site.send(path, body).body, site.starts) == (digest([body]), starts)
 
 
+def test_a_route_that_has_written_does_not_start_again_after_its_upload_was_cut_off(site):
+    if type(site) is body_sites.AsgiDjangoBodySite:
+        pytest.skip("Django drops such a request before its view starts")
+    body, site.is_writing = bytes(17 * MIB), True
+    site.send("/raw", body, size=2 * MIB)
+    assert (site.send("/raw", body).status, site.starts) == (500, 1)
+
+
 def test_a_route_that_reads_a_part_of_its_body_is_compared_by_that_part(site):
     body = bytes(17 * MIB)
     changed = body[: 4 * MIB] + b"!" + body[4 * MIB + 1 :]

@@ -182,3 +182,21 @@ def test_flask_and_the_command_line(app_db, status):
     with app.app_context():
         db.engine.dispose()
     assert (done, app_db.incidents()) == ([1] * (status == 201), [])
+
+
+@pytest.mark.parametrize("change", ["cancel", "reschedule"])
+@pytest.mark.parametrize("is_late", [False, True])
+async def test_a_cancel_or_reschedule_after_the_commit_opens_an_incident(app_db, change, is_late):
+    async with Shop(app_db) as app:
+        app.enqueue(app.ship.options(after=3600), "a")
+        with app.sessions() as db:
+            options = {"after": 0} if change == "reschedule" else {}
+            assert getattr(app.ship, change)(db, "a", **options)
+        (incident,) = await app.list_stored()
+        assert change in incident["error"]["text"]
+        if is_late:
+            await app.retry()
+        await app.resolve(incident, "enqueue")
+        assert len(await app.incidents()) == is_late
+        is_cancelled = change == "cancel" and not is_late
+        assert (await app.ship.get("a")).state == ("cancelled" if is_cancelled else "done")

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import re
 import weakref
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from contextvars import ContextVar
 from typing import Any, Final
 
 from sqlalchemy import Connection
@@ -18,6 +19,9 @@ WRITES: Final = re.compile(
 )
 _WRITTEN_IN: Final = "_landed_written_in"
 """The attribute of a connection with a weak reference to the transaction of its latest write."""
+_ON_WRITE: Final[ContextVar[Callable[[], None] | None]] = ContextVar(
+    "landed_on_write", default=None
+)
 
 
 def record_statement(context: Any, statement: str) -> None:
@@ -26,6 +30,18 @@ def record_statement(context: Any, statement: str) -> None:
     may_write = context.is_crud or context.is_text or statement.startswith("WITH")
     if may_write and not has_written(conn) and (context.is_crud or WRITES.match(statement)):
         _mark(conn)
+    if may_write and (report := _ON_WRITE.get()) and (context.is_crud or WRITES.match(statement)):
+        report()
+
+
+@contextmanager
+def reporting_writes(report: Callable[[], None]) -> Iterator[None]:
+    """Call ``report`` for each write of the block on the application's engine, in any transaction."""
+    token = _ON_WRITE.set(report)
+    try:
+        yield
+    finally:
+        _ON_WRITE.reset(token)
 
 
 def _mark(conn: Connection) -> None:

@@ -6,7 +6,7 @@ import asyncio
 import copy
 import logging
 from collections.abc import Callable, Iterator
-from contextlib import AsyncExitStack, contextmanager, suppress
+from contextlib import AbstractContextManager, AsyncExitStack, contextmanager, suppress
 from datetime import timedelta
 from functools import partial
 from itertools import count
@@ -29,6 +29,7 @@ from landed._internal.fingerprint import digest_parts, keyed_digest
 from landed._internal.idempotency_key import key_in_path
 from landed._internal.keys import load_digest_key
 from landed._internal.process import cached_property
+from landed.db import writes
 from landed.db.connection import AppConnection, connecting, is_outage, is_retryable
 from landed.db.deadlines import Deadline, deadline_for
 from landed.db.engines import sync_engine_of
@@ -169,6 +170,10 @@ class KeyStore:
         """``None`` until the application needs one."""
         self.pending_writes = PendingWrites(self._try_final_write)
         self._calls = count(1)
+
+    def reporting_writes(self, report: Callable[[], None]) -> AbstractContextManager[object]:
+        """Return a context manager that calls ``report`` when its block writes to the database."""
+        return writes.reporting_writes(report)
 
     # --- Identities
 

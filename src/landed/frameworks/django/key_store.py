@@ -14,6 +14,7 @@ from sqlalchemy import Connection
 from landed._internal.errors import ConfigurationError
 from landed.db.deadlines import Deadline
 from landed.db.pools import Priority
+from landed.db.writes import WRITES
 from landed.frameworks.django.connection import borrow, django_errors, is_isolated, is_test_run
 from landed.idempotency.key_store import KeyStore, Work, reporting_outages
 from landed.idempotency.run import KeyedCall
@@ -75,6 +76,21 @@ class DjangoKeyStore(KeyStore):
         with reporting_outages(Error):  # this may connect
             is_autocommit = transaction.get_autocommit(self.alias)
         return self._run_atomically(work) if is_autocommit else self.commit_sync(work)
+
+    @contextmanager
+    def reporting_writes(self, report: Callable[[], None]) -> Iterator[None]:
+        """Call ``report`` when the block writes with one of Django's connections."""
+
+        def observe(execute: Callable[..., Any], sql: object, *others: object) -> Any:
+            if not isinstance(sql, str) or WRITES.match(sql):
+                report()
+            return execute(sql, *others)
+
+        with ExitStack() as stack:
+            stack.enter_context(super().reporting_writes(report))
+            for wrapper in connections.all():
+                stack.enter_context(wrapper.execute_wrapper(observe))
+            yield
 
     def fence(self, db: Any, resource: str, version: int) -> None:
         """Advance a fence in Django's current transaction."""

@@ -49,6 +49,8 @@ def _enqueue(db: AppConnection, registry: Registry | None, row: RowMapping) -> s
             enqueue(Tx(db, cause=cause), call)
     except RetryTransactionError:
         raise
+    except ActionRejectedError as e:
+        return str(e)
     except (ConfigurationError, HandlingError, KeyError, TypeError) as e:
         return f"{call.function} cannot be enqueued, because later raises {type(e).__name__}."
     return None

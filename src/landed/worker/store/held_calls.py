@@ -1,4 +1,4 @@
-"""Calls of ``later`` and ``publish`` whose transaction was never committed. An incident holds them for an operator.
+"""Calls such as ``later`` whose transaction was never committed. An incident holds them for an operator.
 
 Each call is one row of the incident of its source line. The row's description is the call's JSON, so it is encrypted
 like any payload. It is replaced when the operator decides.
@@ -42,6 +42,9 @@ class HeldCall(Struct, frozen=True, kw_only=True, omit_defaults=True):
     due_at: datetime | None = None
     deadline: datetime | None = None
     replaces: str | None = None
+    change: str | None = None
+    """``cancel`` or ``reschedule``, for a call that changes the work with that key."""
+    run_done: bool | None = None
     line: str = ""
     """The application's file and line."""
 
