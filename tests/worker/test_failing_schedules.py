@@ -15,6 +15,7 @@ from sqlalchemy.orm import Session, sessionmaker
 
 from landed import Landed
 from landed.testing import harness
+from tests.support.mail import MailServer
 from tests.support.sample_app import SampleApp
 from tests.system.cost.meters import PostgresMeter, SqliteMeter
 from tests.worker.virtual_time import Fleet, Process
@@ -81,6 +82,22 @@ async def test_a_schedule_continues_beside_a_run_that_is_parked_or_has_a_long_ba
 
     await run_hours(app, 1)
     assert calls == [10, 20, 30, 40, 50, 0]
+
+
+@pytest.mark.parametrize(("takes_tick", "mails"), [(False, 1), (True, 6)])
+async def test_no_equal_tick_repeats_the_mail_of_a_parked_run(app_db, takes_tick, mails):
+    app, server = SampleApp(app_db), MailServer()
+
+    def remind(db: Session) -> None:
+        server.send("ann")
+        raise KeyError
+
+    def report(db: Session, tick: datetime) -> None:
+        remind(db)
+
+    app.landed.job(cron="*/10 * * * *")(report if takes_tick else remind)
+    await run_hours(app, 1)
+    assert len(server.accepted) == mails
 
 
 @pytest.mark.parametrize(("options", "counts"), [({}, [20]), ({"backoff": 1}, range(2, 6))])
