@@ -181,10 +181,7 @@ class DeliveryVerifier:
 
     registry: Registry
     now_us: Callable[[], int]
-    """Returns the host's time.
-
-    Landed's own clock never goes back, so it may be ahead of the sender's.
-    """
+    """Returns the host's time."""
     fingerprint_schemes: Mapping[str, Paths] = field(default_factory=dict)
     """The excluded paths of each current or earlier fingerprint scheme, by name."""
 
