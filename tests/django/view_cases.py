@@ -222,7 +222,7 @@ def test_once_is_rejected_in_an_atomic_request_on_sqlite(site):
         patch.dict(connection.settings_dict, ATOMIC_REQUESTS=True),
         override_settings(ROOT_URLCONF=urls),
     ):
-        ids = [each.id for each in checks.run_checks(tags=["landed"])]
+        errors = [each for each in checks.run_checks(tags=["landed"]) if each.id == "landed.E008"]
         statuses = [
             site.http.post(
                 f"/{name}", headers={"Idempotency-Key": name, "User": site.name}
@@ -230,4 +230,5 @@ def test_once_is_rejected_in_an_atomic_request_on_sqlite(site):
             for name in views
         ]
     expected = (2, [500, 500, 201, 201]) if connection.vendor == "sqlite" else (0, [201] * 4)
-    assert (ids.count("landed.E008"), statuses) == expected
+    assert (len(errors), statuses) == expected
+    assert not errors or errors[1].msg.startswith("Create has")

@@ -29,7 +29,7 @@ def check_transaction(route: Route) -> None:
     """Raise ``ConfigurationError`` if a request's key would share an open transaction."""
     wrapper = _find_sqlite(route)
     if wrapper is not None and not all(map(is_test_block, wrapper.atomic_blocks)):
-        raise ConfigurationError(f"{_describe(route)} {_FIX}")
+        raise ConfigurationError(f"{_describe(route.name)} {_FIX}")
 
 
 def check_atomic_requests(**_: object) -> list[Any]:
@@ -38,7 +38,9 @@ def check_atomic_requests(**_: object) -> list[Any]:
     if not (aliases and getattr(settings, "ROOT_URLCONF", None)):
         return []
     return [
-        checks.Error(_describe(route), _FIX, id="landed.E008")
+        checks.Error(
+            _describe(getattr(_find_class(view), "__name__", route.name)), _FIX, id="landed.E008"
+        )
         for view in _list_views(get_resolver().url_patterns)
         for route in _list_routes(view)
         if (wrapper := _find_sqlite(route)) is not None
@@ -65,15 +67,19 @@ def _list_views(patterns: Any) -> Iterator[Any]:
             yield pattern.callback
 
 
+def _find_class(view: Any) -> Any:
+    return getattr(view, "view_class", None) or getattr(view, "cls", None)
+
+
 def _list_routes(view: Any) -> set[Route]:
-    view_class = getattr(view, "view_class", None) or getattr(view, "cls", None)
+    view_class = _find_class(view)
     names = getattr(view, "actions", {}).values() or getattr(view_class, "http_method_names", ())
     functions = view, *(getattr(view_class, name, None) for name in names)
     return {getattr(function, ROUTE) for function in functions if hasattr(function, ROUTE)}
 
 
-def _describe(route: Route) -> str:
+def _describe(name: str) -> str:
     return (
-        f"{route.name} has @landed.once, and runs in a transaction on SQLite, as under ATOMIC_REQUESTS. "
+        f"{name} has @landed.once, and runs in a transaction on SQLite, as under ATOMIC_REQUESTS. "
         "A crash would roll its key back, and its retry would start it again."
     )
