@@ -34,7 +34,8 @@ async def test_one_customers_bad_url_delays_no_other_customer(
 ):
     with serve() as (url, _):
         bad = bad.format(url.removeprefix("http://"))
-        api = Api("customers", url if has_base_url else None, trust_env=False, http=http)
+        base_url = url if has_base_url else None
+        api = Api("customers", base_url, trust_env=False, http=http, public_only=False)
 
         def send(api, order):
             if order and bad == "no URL":

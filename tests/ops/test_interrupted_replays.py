@@ -72,7 +72,7 @@ async def test_a_killed_backfill_can_be_run_again_without_repeating_an_effect(sh
 
 
 async def test_a_killed_replay_can_be_run_again_without_repeating_an_effect(shop: Shop):
-    replay = ("replay", "stripe", *SINCE)
+    replay = ("replay", "stripe", *SINCE, "--allow-new-keys")
     async with shop:
         await shop.handle(*ORDERS)
         shop.prefix = "fixed-"

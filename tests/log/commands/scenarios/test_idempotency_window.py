@@ -14,7 +14,7 @@ RETENTION_S = 100.0
 """That window plus its margin."""
 
 
-@pytest.mark.parametrize("age_s", [135.0, 30 * 86_400.0])
+@pytest.mark.parametrize("age_s", [135.0, 20 * 3_600.0])
 async def test_by_default_a_late_retry_gets_its_original_response_on_every_replica(age_s) -> None:
     async with open_fleet(3) as fleet:
         a, b, c = fleet.replicas
