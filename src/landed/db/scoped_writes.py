@@ -5,12 +5,14 @@ from __future__ import annotations
 import asyncio
 import gc
 import sys
-from contextlib import suppress
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from contextvars import ContextVar
 from typing import Any, Final
 from weakref import ref
 
 from sqlalchemy import event
-from sqlalchemy.ext.asyncio import AsyncSession, async_scoped_session
+from sqlalchemy.ext.asyncio import AsyncSession, async_scoped_session, async_session
 from sqlalchemy.orm import Session, SessionTransaction, scoped_session, sessionmaker
 from sqlalchemy.util import greenlet_spawn
 
@@ -22,6 +24,9 @@ from landed.db.writes import SessionWrites
 
 _KINDS: Final = (scoped_session, async_scoped_session)
 _BEGUN_BY: Final = "landed.begun_by"
+_LEFT_TO_TEARDOWN: Final[ContextVar[set[Session] | None]] = ContextVar(
+    "landed_left_to_teardown", default=None
+)
 _LOST: Final = (
     "The function wrote through a scoped session and did not commit, so that write would be lost. Commit it "
     "there. Or give that scoped session to Landed(name, your_scoped_session), which makes it the session of "
@@ -93,6 +98,22 @@ _SCOPED_SESSIONS: Final = _ScopedSessions()
 search_scoped_sessions: Final = _SCOPED_SESSIONS.search
 
 
+@contextmanager
+def checking_after_teardown() -> Iterator[None]:
+    """Let a framework's teardown within the block commit what a function with ``atomic=False`` has left."""
+    left: set[Session] = set()
+    token = _LEFT_TO_TEARDOWN.set(left)
+    try:
+        yield
+    except BaseException as e:
+        _discard(list(left), e)
+        raise
+    finally:
+        _LEFT_TO_TEARDOWN.reset(token)
+    if left:
+        _discard(list(left), None)
+
+
 class ScopedWritesCheck:
     """A context manager that rolls back what its block has left uncommitted in scoped sessions.
 
@@ -100,24 +121,45 @@ class ScopedWritesCheck:
     a test's factories, are left alone.
     """
 
-    __slots__ = ("_earlier",)
+    __slots__ = ("_earlier", "_is_atomic")
+
+    def __init__(self, *, is_atomic: bool = False) -> None:
+        self._is_atomic = is_atomic
 
     def __enter__(self) -> None:
         self._earlier = _SCOPED_SESSIONS.list_written()
 
     def __exit__(self, _type: object, error: BaseException | None, _traceback: object) -> None:
-        if sessions := self._list_left():
+        if sessions := self._list_lost(error):
             _discard(sessions, error)
 
     async def __aenter__(self) -> None:
         self.__enter__()
 
     async def __aexit__(self, _type: object, error: BaseException | None, _: object) -> None:
-        if sessions := self._list_left():
+        if sessions := self._list_lost(error):
             await greenlet_spawn(_discard, sessions, error)
 
-    def _list_left(self) -> list[Session]:
-        return [db for db in _SCOPED_SESSIONS.list_written() if db not in self._earlier]
+    def _list_lost(self, error: BaseException | None) -> list[Session]:
+        sessions = [db for db in _SCOPED_SESSIONS.list_written() if db not in self._earlier]
+        left = _LEFT_TO_TEARDOWN.get()
+        if (
+            left is None
+            or self._is_atomic
+            or error is not None
+            or any(map(async_session, sessions))
+        ):
+            return sessions
+        for session in sessions:
+            left.add(session)
+            if not event.contains(session, "after_commit", _note_commit):
+                event.listen(session, "after_commit", _note_commit)
+        return []
+
+
+def _note_commit(session: Session) -> None:
+    if (left := _LEFT_TO_TEARDOWN.get()) and not session.in_nested_transaction():
+        left.discard(session)
 
 
 def _discard(sessions: list[Session], error: BaseException | None) -> None:
