@@ -178,15 +178,20 @@ def test_a_web_process_serves_a_burst_with_two_connections(plan, driver):
 
 DJANGO_BURST = """
 from concurrent.futures import ThreadPoolExecutor
-from landed import Api, Landed
+from contextlib import suppress
+from landed import Api, Landed, OutcomePendingError
 landed = Landed("shop")
 
 @landed.effect(Api("bank", "http://127.0.0.1:1"), key="{n}")
 def charge(api, n: int):
     return api.post("/")
 
+def pay(n):
+    with suppress(OutcomePendingError):
+        charge.options(wait=0.1).now_sync(n)
+
 with ThreadPoolExecutor(12) as threads:
-    list(threads.map(charge.options(wait=0.1).now_sync, range(24)))
+    list(threads.map(pay, range(24)))
 """
 
 

@@ -7,7 +7,7 @@ import sys
 import threading
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 
 import pytest
 from sqlalchemy import create_engine, event
@@ -15,7 +15,7 @@ from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
 from sqlalchemy.orm import Session
 from sqlalchemy.pool import NullPool
 
-from landed import Api, Key, Landed
+from landed import Api, Key, Landed, OutcomePendingError
 from landed._internal.process import PerProcess
 from landed.aggregates import Store
 from landed.log.storage.sqlite import connections
@@ -95,7 +95,8 @@ def test_a_child_can_use_run_later_now_and_a_store(app_db, is_async, has_started
             await landed.run(place, Key.shared(order), db)
             await charge.later(db, order)
             await db.commit()
-        await charge.options(wait=0.05).now(order)
+        with suppress(OutcomePendingError):
+            await charge.options(wait=0.05).now(order)
         await store.execute(cards["7"], issue, 1, key=Key.shared(order))
 
     def use(order: str) -> None:
@@ -106,7 +107,8 @@ def test_a_child_can_use_run_later_now_and_a_store(app_db, is_async, has_started
             landed.run_sync(place_sync, Key.shared(order), db)
             charge.later(db, order)
             db.commit()
-        charge.options(wait=0.05).now_sync(order)
+        with suppress(OutcomePendingError):
+            charge.options(wait=0.05).now_sync(order)
         store.execute_sync(cards["7"], issue, 1, key=Key.shared(order))
 
     try:
