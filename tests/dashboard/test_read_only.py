@@ -105,5 +105,6 @@ async def test_live_updates_have_no_traceback_for_a_read_only_operator(app_db):
         await app.work()
         update = await read_until(b"event: incident")
         await received.put({"type": "http.disconnect"})
-    assert "no such column" in update
+    assert "Error" in update
+    assert "no such column" not in update
     assert IBAN not in update

@@ -36,7 +36,7 @@ async def replay(url: str) -> list[tuple[str, int, int]]:
             after = page.next_after
             for entry in page.entries:
                 value = entry.batch.events[0].value
-                if b'"issued"' in value and b'"cents"' in value:  # the record of names has no cents
+                if b'"issued"' in value and b'"data"' in value:  # Landed's own records have no data
                     stored = json.loads(value)
                     found.append((stored["id"], entry.version, stored["data"]["cents"]))
     return found

@@ -397,9 +397,11 @@ async def test_the_tenant_guides_cron_webhook_and_api_credentials_examples_work(
         async with harness(landed, conn, now=now) as app:
             await app.settle(after=timedelta(hours=2))
             with page["sessions"].begin() as db, landed.for_tenant("unknown"):
-                page["send_invoices"].later(db, date(2030, 1, 1))
+                failing = page["send_invoices"].later(db, date(2030, 1, 1))
             with pytest.raises(TenantError, match="does not exist"):
                 await app.settle()
+            with page["sessions"].begin() as db, landed.for_tenant("unknown"):
+                assert page["send_invoices"].cancel(db, failing)
         await page.run("harness(", harness=harness, conn=conn)
         tokens = {request.headers["authorization"] for request in page["app"].requests}
         assert tokens == {"Bearer a", "Bearer g"}
