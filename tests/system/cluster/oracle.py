@@ -125,7 +125,9 @@ class Clients:
 
     def _post(self, url: str, kind: str, ref: str) -> httpx.Response:
         if kind != "webhook":
-            return HTTP.post(f"{url}/{kind}?ref={ref}", headers={"idempotency-key": ref})
+            return HTTP.post(
+                f"{url}/{kind}?ref={ref}", headers={"idempotency-key": ref.rjust(20, "_")}
+            )
         sender = StandardWebhooks(SECRET)
         signed = sender.sign("settled", {"ref": ref}, f"event-{ref}")
         headers, body = self._webhooks.setdefault(ref, signed)

@@ -144,7 +144,9 @@ class Clients:
 
     def _post(self, ref: str) -> httpx.Response:
         if ref.startswith("order"):
-            return self.http.post("/orders", json={"ref": ref}, headers={"idempotency-key": ref})
+            return self.http.post(
+                "/orders", json={"ref": ref}, headers={"idempotency-key": ref.rjust(20, "_")}
+            )
         headers, body = self._sender.sign("parcel.shipped", {"ref": ref}, f"event-{ref}")
         return self.http.post("/landed/carrier", content=body, headers=headers)
 

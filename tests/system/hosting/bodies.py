@@ -84,7 +84,7 @@ def _send(
     """Send a request's exact bytes, and return the status, or ``None`` if no response arrives."""
     lines = [f"POST {path} HTTP/1.1", "Host: shop", "Connection: close", framing]
     lines += ["Content-Type: application/json", f"X-Id: {number}"]
-    lines += [f"Idempotency-Key: body-{number}"] * path.startswith("/once")
+    lines += [f"Idempotency-Key: body-{number:020}"] * path.startswith("/once")
     with socket.socket(socket.AF_UNIX) as connection:
         connection.settimeout(PATIENCE_S)
         connection.connect(str(deployment.socket))

@@ -144,5 +144,5 @@ class Traffic:
                 "x-hub-signature-256": f"sha256={signature}",
             }
             return self._http.build_request("POST", "/landed/github", content=body, headers=headers)
-        headers = {"idempotency-key": f"{route}-{number:016}"}
+        headers = {"idempotency-key": f"{route}-{number:020}"}
         return self._http.build_request("POST", f"/{route}/{number}", headers=headers)

@@ -132,7 +132,7 @@ def serve(start, http, source, *options):
 
 
 def post(http, path, key, **options):
-    return http.post(path, headers={"Idempotency-Key": key}, **options)
+    return http.post(path, headers={"Idempotency-Key": key.rjust(20, "_")}, **options)
 
 
 # A test has no console of its own in which to press Ctrl-C.
