@@ -305,6 +305,7 @@ async def test_an_abandoned_task_locked_by_an_application_transaction_does_not_d
             await until(lambda: abandoned)
             await shop.enqueue(shop.job, "other")
             await shop.wait_for_notes("other")
+            db.rollback()
         await shop.wait_for_notes("locked")
         assert shop.query("SELECT sum(attempts) FROM landed.landed_finished_tasks") == [0]
 
