@@ -1,6 +1,6 @@
 """What the statuses of Stripe's payments, refunds and payouts mean for the write that returned them.
 
-The paths and statuses are those of Stripe's OpenAPI specification, version 2026-12-16.endive.
+The paths and statuses follow the types in Stripe's Python SDK.
 """
 
 from __future__ import annotations
