@@ -61,6 +61,7 @@ TESTS = [
     "tests/worker/test_late_start.py",
     "tests/worker/test_arguments.py",
     "tests/worker/test_schedules.py",
+    "tests/worker/test_sent_mail.py",
     "tests/worker/test_wrapped_functions.py",
     "examples/applications/flask_shop",
     "examples/test_examples.py",

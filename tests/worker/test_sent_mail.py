@@ -8,8 +8,10 @@ import smtplib
 import subprocess
 import sys
 import threading
+from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import suppress
 from datetime import timedelta
+from functools import partial
 from typing import Any
 
 import pytest
@@ -123,14 +125,23 @@ async def test_the_mails_of_logging_and_of_hooks_do_not_count(app_db):
         assert (len(runs) > 1, server.accepted) == (True, ["admin"] * 2 * len(runs))
 
 
+def in_executor(*call):
+    return asyncio.get_running_loop().run_in_executor(None, *call)
+
+
+def gathered(*call):
+    return asyncio.gather(in_executor(*call))
+
+
 @on_sqlite
 @pytest.mark.parametrize("atomic", [True, False])
-async def test_the_mail_of_a_thread_counts_for_its_own_async_job(app_db, atomic):
+@pytest.mark.parametrize("in_thread", [asyncio.to_thread, in_executor, gathered])
+async def test_the_mail_of_a_thread_counts_for_its_own_async_job(app_db, atomic, in_thread):
     app, server, runs = SampleApp(app_db, "sqlite+aiosqlite"), MailServer(), []
 
     async def invoice(to: str) -> None:
         runs.append(to)
-        await asyncio.to_thread(server.send, *to.split())
+        await in_thread(server.send, *to.split())
         raise KeyError
 
     async def in_session(db: AsyncSession, to: str) -> None:
@@ -142,6 +153,85 @@ async def test_the_mail_of_a_thread_counts_for_its_own_async_job(app_db, atomic)
             await job.later_many(db, [("ann",), ("",)])
         await app.retry(2)
         assert (server.accepted, runs.count("") > 1) == (["ann"], True)
+
+
+@on_sqlite
+@pytest.mark.parametrize(
+    "way", ["own pool", "shared pool", "thread"] + ["forgotten"] * (sys.version_info >= (3, 12))
+)
+async def test_the_mail_of_a_thread_counts_for_the_job_that_starts_it_or_waits_for_it(
+    app_db, way, request
+):
+    # Over a real network, the job would be waiting long before the mail's last command.
+    request.addfinalizer(partial(sys.setswitchinterval, sys.getswitchinterval()))
+    sys.setswitchinterval(5)
+    app, server, has_ended = SampleApp(app_db), MailServer(), threading.Event()
+
+    @app.landed.around
+    def end_run(attempt):
+        try:
+            yield
+        finally:
+            has_ended.set()
+
+    @app.landed.job
+    def invoice(db: Session) -> None:
+        if way == "own pool":
+            with ThreadPoolExecutor() as pool:
+                pool.submit(server.send, "ann")
+        elif way == "shared pool":
+            wait([shared.submit(server.send, "ann")])
+        elif way == "thread":
+            (thread := threading.Thread(target=server.send, args=["ann"])).start()
+            thread.join()
+        else:
+            threading.Thread(target=lambda: has_ended.wait(30) and server.send("ann")).start()
+        raise KeyError
+
+    with ThreadPoolExecutor(1) as shared:
+        shared.submit(int).result()
+        async with app:
+            app.enqueue(invoice)
+            await app.retry(2)
+            assert (server.accepted, len(await app.incidents())) == (["ann"], 1)
+
+
+@on_sqlite
+async def test_the_mail_of_a_route_does_not_count_for_a_job_beside_it(app_db):
+    app, server, runs = SampleApp(app_db), MailServer(), []
+    has_started, is_sent = threading.Event(), threading.Event()
+
+    @app.landed.job
+    def export(db: Session) -> None:
+        has_started.set()
+        runs.append(is_sent.wait(30))
+        raise ConnectionError
+
+    def route():
+        has_started.wait(30)
+        with ThreadPoolExecutor() as pool:
+            pool.submit(server.send, "ann")
+        is_sent.set()
+
+    async with app:
+        app.enqueue(export)
+        await asyncio.gather(in_executor(route), app.retry(2))
+        assert (server.accepted, len(runs) > 1, await app.incidents()) == (["ann"], True, [])
+
+
+@on_sqlite
+async def test_an_effect_does_not_resend_the_mail_of_its_pool(app_db):
+    app, server = SampleApp(app_db), MailServer(REPLIES)
+
+    @app.landed.effect(Smtp(), key=None, on_unknown="incident")
+    def digest(api) -> None:
+        with ThreadPoolExecutor(1) as pool:
+            list(pool.map(server.send, ["ann", "busy"]))
+
+    async with app:
+        app.enqueue(digest)
+        await app.retry(3)
+        assert (server.accepted, len(await app.incidents())) == (["ann"], 1)
 
 
 @on_postgres
