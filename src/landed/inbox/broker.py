@@ -25,13 +25,14 @@ from uuid import UUID
 
 import httpx
 
+from landed._internal.causes import iter_causes
 from landed._internal.config import ENVIRON, prepare_error, unwrap_setting
 from landed._internal.errors import ConfigurationError
 from landed._internal.fingerprint import digest_parts
 from landed._internal.task_errors import InvalidOptionError
 from landed._internal.times import EPOCH, to_unix_us
 from landed.db.types import is_storable, to_storable
-from landed.effects.call.sdk_errors import iter_causes, status_of_error
+from landed.effects.call.sdk_errors import status_of_error
 from landed.inbox.classification import (
     DecodeOutageError,
     IgnoredEvent,
