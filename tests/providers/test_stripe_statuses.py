@@ -1,9 +1,12 @@
 """``Stripe.api()`` reads the status of the payment, refund or payout that a write returns."""
 
+from enum import StrEnum
+
 import httpx
 import pytest
 import requests
 import stripe
+from pydantic import BaseModel
 
 from landed import Found, Rejected, Result
 from landed.providers import Stripe
@@ -252,7 +255,15 @@ async def test_a_write_through_a_recorded_session_is_followed_too(app_db):
 
 @on_sqlite
 @pytest.mark.parametrize(
-    "shape", [lambda s: s, lambda s: {"id": "x_1", "state": s}, lambda s: ["x_1", s]]
+    "shape",
+    [
+        lambda s: s,
+        lambda s: {"id": "x_1", "state": s},
+        lambda s: ["x_1", s],
+        lambda s: {"refund": {"status": s}, "review": "pending"},
+        lambda _: {"order": "pending"},
+        lambda _: "pending",
+    ],
 )
 async def test_done_gets_the_final_status_in_place_of_the_returned_one(app_db, shape):
     def write(api):
@@ -261,6 +272,36 @@ async def test_done_gets_the_final_status_in_place_of_the_returned_one(app_db, s
     async with Shop(app_db, write, "pending") as shop:
         await shop.run()
         assert (await shop.finish("succeeded")).value == shape("succeeded")
+
+
+class Review(StrEnum):
+    PENDING = "pending"
+
+
+class Summary(BaseModel):
+    state: str
+    review: Review = Review.PENDING
+
+
+@on_sqlite
+async def test_the_status_of_an_sdks_object_is_updated_in_a_model(app_db):
+    def write(api):
+        return Summary(state=api.stripe.v1.refunds.create({}).status)
+
+    async with Shop(app_db, write, "pending") as shop:
+        await shop.run()
+        assert (await shop.finish("failed")).value == {"state": "failed", "review": "pending"}
+
+
+@on_sqlite
+async def test_the_incident_about_an_action_closes_when_the_payment_is_processing(app_db):
+    async with Shop(app_db, with_sdk, "requires_action", "payment_intent") as shop:
+        await shop.run()
+        assert len(await shop.incidents()) == 1
+        shop.object["status"] = "processing"
+        await shop.retry(2)
+        assert await shop.incidents() == []
+        assert (await shop.finish("succeeded")).succeeded
 
 
 @on_sqlite

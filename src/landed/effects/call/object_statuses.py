@@ -15,8 +15,8 @@ from landed.effects.call.results import (
     add_tracking,
     decode_result,
     encode_body,
-    encode_result,
 )
+from landed.effects.call.status_copies import find_copies, update_copies
 from landed.effects.rules.states import (
     Accepted,
     EffectReason,
@@ -73,11 +73,11 @@ class StatusReader(ABC):
 
 
 def outcome_of_status(
-    status: ObjectStatus, code: str, value: bytes, *, is_handled: bool
+    status: ObjectStatus, code: str, value: bytes, returned: object = None, *, is_handled: bool
 ) -> Accepted | RejectedByApi | None:
     """Return the outcome that replaces a write's success, if any.
 
-    ``value`` is the stored form of the function's return value. ``is_handled`` means that it has returned
+    ``value`` is the stored form of what the function has ``returned``. ``is_handled`` means that it has returned
     ``Found``, so that the application deals with an unfinished object by itself.
     """
     if status.progress is Progress.FAILED:
@@ -87,11 +87,10 @@ def outcome_of_status(
     reason = EffectReason.NEEDS_ACTION if status.progress is Progress.NEEDS_ACTION else None
     if status.tracking is None:
         return Accepted(code, value, reason)
-    returned = decode_result(value)
-    is_object = (
-        isinstance(returned, dict) and "object" in returned and returned.get("id") == status.id
-    )
-    tracking = replace(status.tracking, updates_value=is_object, status=status.status)
+    stored = decode_result(value)
+    is_object = isinstance(stored, dict) and "object" in stored and stored.get("id") == status.id
+    paths = () if is_object else find_copies(returned, status.status)
+    tracking = replace(status.tracking, updates_value=is_object, status_paths=paths)
     return Accepted(code, add_tracking(value, tracking), reason or EffectReason.TRACKED)
 
 
@@ -106,7 +105,7 @@ async def track(
     if tracking.updates_value:
         result = encode_body(response.content)
     else:
-        result = _update_status(value, tracking.status, status.status)
+        result = update_copies(value, tracking.status_paths, status.status)
     match status.progress:
         case Progress.SUCCEEDED:
             return Present(result)
@@ -116,15 +115,3 @@ async def track(
             return InProgress()
         case Progress.NEEDS_ACTION:
             return Inconclusive(f"the object has the status {status.status}")
-
-
-def _update_status(stored: bytes, old: str, new: str) -> bytes:
-    """Return a stored value with the new status, if the function has returned the old one, alone or as a field."""
-    value = decode_result(stored)
-    if value == old:
-        return encode_result(new)
-    if isinstance(value, dict) and old in value.values():
-        return encode_result({name: new if item == old else item for name, item in value.items()})
-    if isinstance(value, list) and old in value:
-        return encode_result([new if item == old else item for item in value])
-    return stored

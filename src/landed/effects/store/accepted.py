@@ -11,7 +11,7 @@ from landed.db.tables import attempts, reconciliations
 from landed.effects.rules.contracts import Contract
 from landed.effects.rules.states import EffectReason
 from landed.effects.rules.transitions import may_have_forgotten_key
-from landed.effects.store.records import EffectView
+from landed.effects.store.records import EffectView, try_transition
 from landed.effects.store.restores import UNKNOWN_OUTCOME, may_have_had_another_key
 from landed.worker.store import incidents
 
@@ -63,10 +63,13 @@ def select_first_silence(effect: EffectView) -> Select[*tuple[Any, ...]]:
     )
 
 
-def record_progress(db: AppConnection, effect: EffectView, now_us: int) -> None:
-    """Close the incident about lookups without a result, because the API reports progress again."""
-    needs_operator = effect.awaits_operator or effect.reason == EffectReason.NEEDS_ACTION
-    if not (needs_operator or is_overdue(effect, now_us)):
+def record_progress(db: AppConnection, effect: EffectView, contract: Contract, now_us: int) -> None:
+    """Close the incident about a missing action or lookups without a result, because the API reports progress."""
+    if effect.reason == EffectReason.NEEDS_ACTION:
+        if contract.lookup is not None:  # it may report a missing action as progress
+            return
+        try_transition(db.conn, effect, effect.state, {"reason": EffectReason.TRACKED.value})
+    if not (effect.awaits_operator or is_overdue(effect, now_us)):
         incidents.close_subjects(
             db, [effect.effect_id], only=UNKNOWN_OUTCOME, note="it is in progress"
         )
