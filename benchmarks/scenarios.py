@@ -42,7 +42,7 @@ R = TypeVar("R")
 Figures = Mapping[str, list[Sample]]
 """The samples of one side, by what they measure, such as ``rate`` or ``logins``."""
 LATENCY_S = 0.3
-PREVIOUS_VERSION, PREVIOUS_COMMIT = "0.5.0", "39935b06"
+PREVIOUS_VERSION, PREVIOUS_COMMIT = "0.6.0", "0b981a2b1"
 HEADLINE: Final = 3
 """The rows of the project's README get this many times the usual rounds, and each has a control."""
 
