@@ -12,6 +12,7 @@ from sqlalchemy import create_engine
 
 from landed import Landed, Rejected, Tenants
 from landed.aggregates import Store
+from landed.log import connect
 from tests.aggregates.command_line import SECRET, cli, fill
 from tests.aggregates.handled_cards import recording, redeem
 from tests.aggregates.shop import Card, Shop, evolve_card
@@ -131,3 +132,16 @@ async def test_an_erasure_under_a_replicator_reports_the_old_bytes_and_does_the_
             assert "Litestream" in caplog.text
     async with recording(app_db) as cards:
         assert await cards.store.erase(cards.cards["7"]) is True
+
+
+@on_postgres
+@pytest.mark.parametrize(("options", "epoch"), [("--yes", 1), ("", 0), ("--nothing-lost --yes", 0)])
+async def test_restore_tells_the_log_of_a_restored_snapshot(app_db, cli, options, epoch):
+    async with recording(app_db) as cards:
+        await cards.do(redeem, "7", 1)
+        await cards.work_until(1)
+    async with recording(app_db) as cards:
+        command = f"restore --reason snapshot {options}"
+        assert (await asyncio.to_thread(cli, cards.landed, command))[0] == 0
+    async with await connect(app_db.url.replace("+psycopg", "")) as log:
+        assert (await log.info()).restore_epoch == epoch

@@ -24,6 +24,8 @@ class Shop:
     """A release with one event, whose only field has the type ``hint``."""
 
     def __init__(self, url, names=("card",), hint=int, *, event="paid", upcasts=(), **options):
+        name, log = options.pop("name", "shop"), options.pop("log", None)
+
         class Paid(Event, name=event, upcasts=upcasts):
             amount: hint
 
@@ -34,8 +36,8 @@ class Shop:
         engine = create_engine(
             url.replace("postgresql:", "postgresql+psycopg:"), poolclass=NullPool
         )
-        self.landed, self.event = Landed("shop", engine, tenants=tenants), Paid
-        self.store = Store(self.landed)
+        self.landed, self.event = Landed(name, engine, tenants=tenants), Paid
+        self.store = Store(self.landed, log)
         aggregates = [self.store.aggregate(name, 0, evolve, **options) for name in names]
         self.card = aggregates[0]["7"]
 
@@ -94,6 +96,32 @@ def test_a_rename_is_found_in_the_log_of_an_earlier_release(url, monkeypatch):
         assert_rejected(shop, "voucher is new")
     with deploy(url) as shop:
         assert shop.count() == 1
+
+
+def test_a_renamed_application_is_rejected(app_db):
+    with deploy(app_db.url) as shop:
+        shop.pay(5)
+    with deploy(app_db.url, name="store") as shop:
+        assert_rejected(shop, "card under another application's name")
+    with deploy(app_db.url) as shop:
+        assert shop.count() == 1
+
+
+@pytest.mark.parametrize(("names", "event"), [(["voucher"], "paid"), (["card"], "printed")])
+def test_another_application_may_share_the_log(url, names, event):
+    with deploy(url) as shop:
+        shop.pay(5)
+    with deploy(url, names, event=event, name="office") as office:
+        assert office.count() == 0
+
+
+def test_applications_of_an_earlier_release_keep_sharing_a_log(url, monkeypatch):
+    for name in "shop", "office":
+        with monkeypatch.context() as patch, deploy(url, name=name) as shop:
+            patch.setattr(Definitions, "is_checked", True)
+            shop.pay(5)
+    with deploy(url, name="office") as office:
+        assert office.count() == 1
 
 
 def test_an_aggregate_may_replace_one_with_other_events(url):
@@ -180,4 +208,14 @@ def test_a_backup_without_the_logs_file_is_rejected(url, tmp_path, is_locked):
         assert_rejected(shop, "backup.db-log is missing")
         with closing(sqlite3.connect(tmp_path / "backup.db")) as database:
             database.execute("DROP VIEW landed_has_log_file")
+        assert shop.count() == 0
+
+
+def test_a_missing_log_at_a_url_is_rejected_but_a_new_url_is_not(url, tmp_path):
+    with deploy(url, log=f"sqlite:///{tmp_path}/cards.db") as shop:
+        shop.pay(5)
+    (tmp_path / "cards.db").unlink()
+    with deploy(url, log=f"sqlite:///{tmp_path}/cards.db") as shop:
+        assert_rejected(shop, "cards.db is missing")
+    with deploy(url, log=f"sqlite:///{tmp_path}/of-a-test.db") as shop:
         assert shop.count() == 0

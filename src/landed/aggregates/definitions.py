@@ -11,7 +11,7 @@ from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
 from copy import deepcopy
 from typing import Any, Final
-from uuid import UUID
+from uuid import UUID, uuid5
 
 import msgspec
 
@@ -36,6 +36,8 @@ class _Definition(msgspec.Struct):
 
 
 _Record = dict[str, _Definition]
+_Sample = dict[tuple[UUID, UUID], set[str]]
+"""The names of events, by their application and their aggregates' type."""
 
 
 class Definitions:
@@ -79,9 +81,11 @@ class Definitions:
         while True:
             version, record = await self._read()
             merged = deepcopy(record)
+            sampled = {} if record else await self._sample_types()
+            await self._check_application_name(aggregates, sampled)
             for aggregate in aggregates:
                 if aggregate.name not in record:
-                    await self._check_new_name(aggregate, record)
+                    await self._check_new_name(aggregate, record, sampled)
                 else:
                     change = next(self._find_changes(aggregate, record[aggregate.name]), None)
                     if change and await self._has_events(self._names.type_of(aggregate.name)):
@@ -110,15 +114,33 @@ class Definitions:
                         "upcasts=[lambda old: {**old, FIELD: convert(old[FIELD])}])."
                     )
 
-    async def _check_new_name(self, aggregate: Aggregate[Any, Any], record: _Record) -> None:
+    async def _check_application_name(
+        self, aggregates: list[Aggregate[Any, Any]], sampled: _Sample
+    ) -> None:
+        """Raise if the application has no events, and another name has events of one of its aggregates."""
+        for (org, type_id), events in sampled.items():
+            for aggregate in aggregates:
+                is_same = type_id == uuid5(org, aggregate.name) and events <= set(aggregate._events)
+                if is_same and org != self._names.org and not await self._has_events(None):
+                    raise ConfigurationError(
+                        f"The log has events of the aggregate {aggregate.name} under another application's "
+                        "name, and none under this one. After a rename, every aggregate would start empty. "
+                        "Restore the old name in Landed(...). If this is another application, give it a log "
+                        "of its own, or another name for that aggregate."
+                    )
+
+    async def _check_new_name(
+        self, aggregate: Aggregate[Any, Any], record: _Record, sampled: _Sample
+    ) -> None:
         """Raise if an aggregate has no events, and one that is no longer defined has events like its own."""
-        if record:
-            dropped = {
-                self._names.type_of(name): (f"the aggregate {name}", set(stored.events))
-                for name, stored in record.items()
-            }
-        else:
-            dropped = await self._sample_types()
+        dropped = {
+            self._names.type_of(name): (f"the aggregate {name}", set(stored.events))
+            for name, stored in record.items()
+        } or {
+            type_id: ("another one", events)
+            for (org, type_id), events in sampled.items()
+            if org == self._names.org
+        }
         for type_id, (subject, events) in dropped.items():
             if type_id.bytes in self._aggregates or not _are_alike(events, aggregate._events):
                 continue
@@ -130,20 +152,20 @@ class Definitions:
                     "old name in store.aggregate(...). If this is another aggregate, define the old one too."
                 )
 
-    async def _sample_types(self) -> dict[UUID, tuple[str, set[str]]]:
-        """Return the names of the first events by their aggregates' type, for a log without a record."""
-        types: dict[UUID, tuple[str, set[str]]] = {}
+    async def _sample_types(self) -> _Sample:
+        """Return the names of the log's first events, for an application without a record."""
+        types: _Sample = {}
         for entry in (await self._log.feed(FeedRead(0), timeout_s=TIMEOUT_S)).entries:
-            if entry.key.org != self._names.org or entry.batch is None:
+            if entry.batch is None:
                 continue
             for event in entry.batch.events:
                 if event.type_major == EVENT:
                     with suppress(ValueError, RecursionError):  # from another writer
                         name = decode_envelope(event.value).name
-                        types.setdefault(entry.key.type, ("another one", set()))[1].add(name)
+                        types.setdefault((entry.key.org, entry.key.type), set()).add(name)
         return types
 
-    async def _has_events(self, type_id: UUID) -> bool:
+    async def _has_events(self, type_id: UUID | None) -> bool:
         """Search the whole log. Only a definition that looks wrong needs this."""
         async for _ in self._log.aggregates(org=self._names.org, type=type_id):
             return True
