@@ -13,10 +13,15 @@ class MailServer:
         self.replies = replies or {}
         self.accepted: list[str] = []
 
+    def connect(self) -> smtplib.SMTP:
+        """Return a client that is connected to this server."""
+        smtp = smtplib.SMTP(local_hostname="shop")
+        smtp.sock = _Connection(self)
+        return smtp
+
     def send(self, *recipients: str) -> None:
         """Send one mail to each recipient, over one connection."""
-        with smtplib.SMTP(local_hostname="shop") as smtp:
-            smtp.sock = _Connection(self)
+        with self.connect() as smtp:
             for recipient in recipients:
                 smtp.sendmail("shop", recipient, "Your invoice")
 

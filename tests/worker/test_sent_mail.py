@@ -101,10 +101,17 @@ async def test_only_a_mail_that_may_be_accepted_stops_the_default_retries(
 
 
 @on_sqlite
-async def test_the_mails_of_logging_and_of_hooks_do_not_count(app_db):
-    app, server, runs = SampleApp(app_db), MailServer(), []
+@pytest.mark.parametrize("has_thread", [False, True])
+async def test_the_mails_of_logging_and_of_hooks_do_not_count(app_db, has_thread):
+    app, server, runs, threads = SampleApp(app_db), MailServer(), [], []
     logger, handler = logging.Logger("shop"), logging.Handler()  # noqa: LOG001
-    handler.emit = lambda _record: server.send("admin")
+
+    def send_in_thread(_record) -> None:
+        threads.append(threading.Thread(target=server.send, args=["admin"]))
+        threads[-1].start()
+        threads[-1].join()
+
+    handler.emit = send_in_thread if has_thread else lambda _record: server.send("admin")
     logger.addHandler(handler)
 
     @app.landed.around
@@ -203,8 +210,8 @@ async def test_the_mail_of_a_route_does_not_count_for_a_job_beside_it(app_db):
 
     @app.landed.job
     def export(db: Session) -> None:
-        has_started.set()
-        runs.append(is_sent.wait(30))
+        with ThreadPoolExecutor() as downloads:
+            runs.append(downloads.submit(lambda: has_started.set() or is_sent.wait(30)).result())
         raise ConnectionError
 
     def route():
@@ -217,6 +224,65 @@ async def test_the_mail_of_a_route_does_not_count_for_a_job_beside_it(app_db):
         app.enqueue(export)
         await asyncio.gather(in_executor(route), app.retry(2))
         assert (server.accepted, len(runs) > 1, await app.incidents()) == (["ann"], True, [])
+
+
+@on_sqlite
+@pytest.mark.parametrize("kind", ["job", "effect"])
+@pytest.mark.parametrize("in_thread", [asyncio.to_thread, in_executor])
+async def test_a_mail_that_is_on_its_way_when_another_fails_is_not_repeated(
+    app_db, kind, in_thread
+):
+    app, server = SampleApp(app_db, "sqlite+aiosqlite"), MailServer(REPLIES)
+    has_connected, has_failed = threading.Event(), threading.Event()
+
+    def send_slowly() -> None:
+        with server.connect() as smtp:
+            smtp.ehlo()
+            has_connected.set()
+            has_failed.wait(30)
+            smtp.sendmail("shop", "ann", "Your invoice")
+
+    def fail() -> None:
+        has_connected.wait(30)
+        server.send("busy")
+
+    async def invoices() -> None:
+        try:
+            await asyncio.gather(in_thread(send_slowly), in_thread(fail))
+        finally:
+            asyncio.get_running_loop().call_later(0.05, has_failed.set)
+
+    async def effect(api) -> None:
+        await invoices()
+
+    task = (
+        app.landed.job(atomic=False)(invoices)
+        if kind == "job"
+        else app.landed.effect(Smtp(), key=None, on_unknown="incident")(effect)
+    )
+    async with app:
+        async with app.sessions.begin() as db:
+            await task.later(db)
+        await app.retry(2)
+        assert (server.accepted, len(await app.incidents())) == (["ann"], 1)
+
+
+@on_sqlite
+async def test_a_refused_mail_is_retried_although_its_thread_has_left_the_connection_open(app_db):
+    app, server = SampleApp(app_db), MailServer({"ann": 451})
+    smtp = server.connect()
+
+    @app.landed.job(atomic=False)
+    async def invoice() -> None:
+        try:
+            await asyncio.to_thread(smtp.sendmail, "shop", "ann", "Your invoice")
+        finally:
+            server.replies.clear()
+
+    async with app:
+        app.enqueue(invoice)
+        await app.retry(2)
+        assert (server.accepted, await app.incidents()) == (["ann"], [])
 
 
 @on_sqlite

@@ -7,9 +7,7 @@ The note is a view, because migration tools ignore views, and an application may
 from __future__ import annotations
 
 import logging
-import os
 import threading
-import zlib
 from contextlib import suppress
 from pathlib import Path
 from typing import Final
@@ -26,56 +24,46 @@ _LOG: Final = logging.getLogger("landed")
 
 def check_log_exists(database: str, log: str) -> None:
     """Raise ``ConfigurationError`` if the log's file is missing, although the database has had one."""
-    view = _name_view(database, log)
-    if not _has_content(log) and _has_note(database, view):
+    if not _has_content(log) and _has_note(database):
         raise ConfigurationError(
             f"The event log {log} is missing or empty, but {database} has had one. Restore that file from "
             "its own backup, because every aggregate would start empty. To discard the events instead, run: "
-            f"sqlite3 {database} 'DROP VIEW {view}'"
+            f"sqlite3 {database} 'DROP VIEW {_VIEW}'"
         )
 
 
-def note_log(database: str, log: str) -> None:
+def note_log(database: str) -> None:
     """Note in a database that its log exists. If the database is locked, that continues in the background."""
-    view = _name_view(database, log)
-    if Path(database).exists() and not _has_note(database, view):
+    if Path(database).exists() and not _has_note(database):
         try:
-            _create_note(database, view, 0)
+            _create_note(database, 0)
         except DBAPIError:  # the caller's own transaction may hold the lock
             threading.Thread(
-                target=_create_note_later,
-                args=(database, view),
-                name="landed log file",
-                daemon=True,
+                target=_create_note_later, args=(database,), name="landed log file", daemon=True
             ).start()
-
-
-def _name_view(database: str, log: str) -> str:
-    """Return the view for a log. Each other path has its own, because tests may use a new one each time."""
-    return _VIEW if log == f"{database}-log" else f"{_VIEW}_{zlib.crc32(os.fsencode(log)):08x}"
 
 
 def _has_content(path: str) -> bool:
     return Path(path).exists() and Path(path).stat().st_size > 0
 
 
-def _has_note(database: str, view: str) -> bool:
+def _has_note(database: str) -> bool:
     if _has_content(database):
         with suppress(DBAPIError), _open(database, 1).connect() as conn:
             query = "SELECT 1 FROM sqlite_master WHERE name = ?"
-            return conn.exec_driver_sql(query, (view,)).first() is not None
+            return conn.exec_driver_sql(query, (_VIEW,)).first() is not None
     return False
 
 
-def _create_note(database: str, view: str, wait_s: float) -> None:
+def _create_note(database: str, wait_s: float) -> None:
     with _open(database, wait_s).begin() as conn:
-        conn.exec_driver_sql(f"CREATE VIEW IF NOT EXISTS {view} AS SELECT 1 AS has_log_file")
+        conn.exec_driver_sql(f"CREATE VIEW IF NOT EXISTS {_VIEW} AS SELECT 1 AS has_log_file")
 
 
-def _create_note_later(database: str, view: str) -> None:
+def _create_note_later(database: str) -> None:
     try:
         if Path(database).exists():
-            _create_note(database, view, _WAIT_S)
+            _create_note(database, _WAIT_S)
     except DBAPIError as error:
         _LOG.warning("%s could not be marked as having an event log: %s", database, error.orig)
 

@@ -92,9 +92,6 @@ def _restore(
         suspect_us=suspect_for * 60_000_000,
     )
     history = _record(db, confirm, is_dry_run=is_dry_run)
-    store = None if db.app is None else db.app._resources.store
-    if store is not None and db.is_postgres and not is_dry_run:
-        db.transact_sync(lambda tx: store.mark_restored(tx.conn))
     counts = _mark(db, history, is_dry_run=is_dry_run)
     last = history.restores[-1]
     lines = [

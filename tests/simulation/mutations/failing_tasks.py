@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any, Final
 
-from landed.worker.definitions import sent_mail
+from landed.worker.definitions import mail_watch, sent_mail
 from landed.worker.execution import early_retries
 from landed.worker.execution.early_retries import EarlyRetries
 from landed.worker.rules import transitions
@@ -46,7 +46,7 @@ def refusal_clears_earlier_mails(swap: Swap) -> None:
 
 @_rule("A mail that logging sends does not count", "it counts", _MAIL)
 def logged_mail_parks(swap: Swap) -> None:
-    swap.edit(sent_mail.SentMail.record, '_is_called_by("logging", "handle")', "False")
+    swap(mail_watch, "find_frame", lambda *_, **__: None)
 
 
 @_rule("The delay of a failing task keeps growing", "it stays at ten minutes", _RUNS)

@@ -1,51 +1,71 @@
 """Finds the caller for which a thread works, if that thread has no copy of its context.
 
-A pool does not record who has submitted a function, so these functions look for who waits for its result.
+A pool does not record who has submitted a function, so these functions look for who holds its future.
 They only read the standard library's private attributes, and find nobody if those change.
 """
 
 from __future__ import annotations
 
 import asyncio
-import inspect
 import sys
 import threading
 from collections.abc import Iterator
+from concurrent.futures import Future
 from contextvars import Context
+from functools import partial
+from itertools import islice
+from operator import is_
 from types import FrameType
-from typing import Final
+from typing import Any, Final
 
 POOL: Final = "concurrent.futures.thread"
+_ITEMS_MAX: Final = 10_000
 
 
-def find_frame(module: str, function: str) -> FrameType | None:
-    """Return the innermost call of a function in this thread's stack."""
-    frame = inspect.currentframe()
-    while frame is not None:
-        if frame.f_globals.get("__name__") == module and frame.f_code.co_name == function:
+def find_frame(
+    module: str, function: str | None = None, *, thread_id: int | None = None
+) -> FrameType | None:
+    """Return the innermost call of a function, or of any in a module. The default is this thread's stack."""
+    for frame in _iter_frames(thread_id):
+        if frame.f_globals.get("__name__") == module and function in (None, frame.f_code.co_name):
             return frame
-        frame = frame.f_back
     return None
 
 
-def iter_awaiting_contexts(work: FrameType) -> Iterator[Context]:
-    """Yield the contexts of the coroutines that await a pool's function, which the frame ``work`` runs."""
-    future = getattr(work.f_locals.get("self"), "future", None)
+def find_own_future() -> Future[Any] | None:
+    """Return the future of the function that this thread runs for a pool."""
+    frame = find_frame(POOL, "run")
+    return None if frame is None else getattr(frame.f_locals.get("self"), "future", None)
+
+
+def iter_awaiting_contexts(future: Future[Any]) -> Iterator[Context]:
+    """Yield the contexts of the coroutines that await a pool's future."""
     for callback in list(getattr(future, "_done_callbacks", ())):
         if getattr(callback, "__module__", None) == "asyncio.futures":
-            for wrapper in filter(
-                asyncio.isfuture, (c.cell_contents for c in callback.__closure__)
-            ):
+            cells = (cell.cell_contents for cell in callback.__closure__)
+            for wrapper in filter(asyncio.isfuture, cells):
                 yield from (context for _, context in getattr(wrapper, "_callbacks", None) or ())
 
 
-def is_waiting_for_me(thread_id: int, *, is_in_pool: bool) -> bool:
-    """Return whether another thread starts or joins this one, or waits for the pool to which this one may belong."""
-    frame = sys._current_frames().get(thread_id)
-    while frame is not None and frame.f_globals.get("__name__") == "threading":
-        is_for_thread = frame.f_code.co_name in ("start", "join")
-        if is_for_thread and frame.f_locals["self"] is threading.current_thread():
-            return True
+def is_held_by(thread_id: int, future: Future[Any] | None) -> bool:
+    """Return whether a local variable of another thread has ``future``, or without one, this thread.
+
+    The variable may be a collection. A thread that shuts down this thread's pool counts too.
+    """
+    thread = threading.current_thread()
+    is_wanted = partial(is_, future or thread)
+    for frame in _iter_frames(thread_id):
+        if frame.f_globals.get("__name__") == POOL and frame.f_code.co_name == "shutdown":
+            return thread in getattr(frame.f_locals["self"], "_threads", ())
+        for value in list(frame.f_locals.values()):
+            items = value if type(value) in (list, tuple, set, dict) else [value]
+            if any(map(is_wanted, islice(items, _ITEMS_MAX))):
+                return True
+    return False
+
+
+def _iter_frames(thread_id: int | None) -> Iterator[FrameType]:
+    frame = sys._getframe() if thread_id is None else sys._current_frames().get(thread_id)
+    while frame is not None:
+        yield frame
         frame = frame.f_back
-    package = None if frame is None else frame.f_globals.get("__package__")
-    return is_in_pool and package == "concurrent.futures"

@@ -171,12 +171,6 @@ def adopt_identity(conn: Connection, identity: LogIdentity) -> bool:
     )
 
 
-def mark_restored(conn: Connection) -> None:
-    """Make the next ``sync_identity`` see a restore. A disk's snapshot leaves it no evidence of its own."""
-    if conn.scalar(text("SELECT pg_catalog.to_regclass('landed.landed_log')")) is not None:
-        conn.execute(text("UPDATE landed.landed_log SET timeline = ''"))
-
-
 def _read_token(conn: Connection) -> str:
     return str(conn.scalar(text(f"SELECT token FROM {SERVER}")))
 
