@@ -1,6 +1,6 @@
 """``Stripe.api()`` reads the status of the payment, refund or payout that a write returns."""
 
-from enum import StrEnum
+from typing import Literal
 
 import httpx
 import pytest
@@ -262,7 +262,7 @@ async def test_a_write_through_a_recorded_session_is_followed_too(app_db):
         lambda s: ["x_1", s],
         lambda s: {"refund": {"status": s}, "review": "pending"},
         lambda _: {"order": "pending"},
-        lambda _: "pending",
+        lambda s: {"refundStatus": s, "metadata": {"status": "pending"}, "order_status": "pending"},
     ],
 )
 async def test_done_gets_the_final_status_in_place_of_the_returned_one(app_db, shape):
@@ -274,13 +274,9 @@ async def test_done_gets_the_final_status_in_place_of_the_returned_one(app_db, s
         assert (await shop.finish("succeeded")).value == shape("succeeded")
 
 
-class Review(StrEnum):
-    PENDING = "pending"
-
-
 class Summary(BaseModel):
-    state: str
-    review: Review = Review.PENDING
+    state: Literal["pending", "succeeded", "failed"]
+    review: str = "pending"
 
 
 @on_sqlite
@@ -305,14 +301,21 @@ async def test_the_incident_about_an_action_closes_when_the_payment_is_processin
 
 
 @on_sqlite
-async def test_a_function_cannot_reject_a_payment_that_is_still_processing(app_db):
+@pytest.mark.parametrize("status", ["succeeded", "canceled"])
+async def test_a_function_cannot_reject_a_payment_that_is_still_processing(app_db, status):
     def write(api):
         if without_sdk(api).json()["status"] != "succeeded":
             raise Rejected("declined")
 
     async with Shop(app_db, write, "processing", "payment_intent") as shop:
         await shop.run()
-        assert (await shop.finish("succeeded")).succeeded
+        result = await shop.finish(status)
+    assert result.succeeded is (status == "succeeded")
+    if result.succeeded:
+        with pytest.raises(LookupError, match="Remove that check"):
+            _ = result.value
+    else:
+        assert result.value["code"] == "declined"
 
 
 @on_sqlite

@@ -11,12 +11,14 @@ import httpx
 from msgspec.structs import replace
 
 from landed.effects.call.results import (
+    REJECTED_TOO_EARLY,
     Tracking,
     add_tracking,
     decode_result,
     encode_body,
+    omit_result,
 )
-from landed.effects.call.status_copies import find_copies, update_copies
+from landed.effects.call.status_fields import update_status_fields
 from landed.effects.rules.states import (
     Accepted,
     EffectReason,
@@ -73,11 +75,11 @@ class StatusReader(ABC):
 
 
 def outcome_of_status(
-    status: ObjectStatus, code: str, value: bytes, returned: object = None, *, is_handled: bool
+    status: ObjectStatus, code: str, value: bytes, *, is_handled: bool, is_rejection: bool = False
 ) -> Accepted | RejectedByApi | None:
     """Return the outcome that replaces a write's success, if any.
 
-    ``value`` is the stored form of what the function has ``returned``. ``is_handled`` means that it has returned
+    ``value`` is the stored form of the function's return value, or of its rejection. ``is_handled`` means that it has returned
     ``Found``, so that the application deals with an unfinished object by itself.
     """
     if status.progress is Progress.FAILED:
@@ -89,8 +91,9 @@ def outcome_of_status(
         return Accepted(code, value, reason)
     stored = decode_result(value)
     is_object = isinstance(stored, dict) and "object" in stored and stored.get("id") == status.id
-    paths = () if is_object else find_copies(returned, status.status)
-    tracking = replace(status.tracking, updates_value=is_object, status_paths=paths)
+    tracking = replace(
+        status.tracking, updates_value=is_object, status=status.status, is_rejection=is_rejection
+    )
     return Accepted(code, add_tracking(value, tracking), reason or EffectReason.TRACKED)
 
 
@@ -102,10 +105,12 @@ async def track(
     if response.status_code != 200:
         return Inconclusive(f"reading the object returned status {response.status_code}")
     status = reader.read_tracked(tracking, response.content)
-    if tracking.updates_value:
+    if tracking.is_rejection:
+        result = value if status.progress is Progress.FAILED else omit_result(REJECTED_TOO_EARLY)
+    elif tracking.updates_value:
         result = encode_body(response.content)
     else:
-        result = update_copies(value, tracking.status_paths, status.status)
+        result = update_status_fields(value, tracking.status, status.status)
     match status.progress:
         case Progress.SUCCEEDED:
             return Present(result)
