@@ -15,10 +15,17 @@ from tests.support.sqlite import wal_url
 
 
 @pytest.mark.parametrize(
-    ("caller", "delay_s", "is_replayed"),
-    [("anonymous", 30, True), ("anonymous", 90, False), (lambda: "ann", 90, True)],
+    ("caller", "delay_s", "browser", "is_replayed"),
+    [
+        ("anonymous", 30, "testclient", True),
+        ("anonymous", 90, "testclient", False),
+        ("anonymous", 30, "another", False),
+        (lambda: "ann", 90, "another", True),
+    ],
 )
-def test_a_late_retry_gets_no_guests_cookie(tmp_path, monkeypatch, caller, delay_s, is_replayed):
+def test_a_late_retry_or_another_browser_gets_no_guests_cookie(
+    tmp_path, monkeypatch, caller, delay_s, browser, is_replayed
+):
     engine = create_engine(wal_url(tmp_path / "shop.db"))
     app, landed = FastAPI(), Landed("shop", sessionmaker(engine), caller=caller)
 
@@ -33,6 +40,6 @@ def test_a_late_retry_gets_no_guests_cookie(tmp_path, monkeypatch, caller, delay
         client.post("/baskets", headers=headers)
         client.cookies.clear()
         monkeypatch.setattr(time, "time_ns", lambda: time_ns() + delay_s * 10**9)
-        retry = client.post("/baskets", headers=headers)
+        retry = client.post("/baskets", headers=headers | {"user-agent": browser})
     engine.dispose()
     assert (retry.status_code, "set-cookie" in retry.headers) == (200, is_replayed)
