@@ -211,11 +211,12 @@ def test_a_backup_without_the_logs_file_is_rejected(url, tmp_path, is_locked):
         assert shop.count() == 0
 
 
-def test_a_missing_log_at_a_url_is_rejected_but_a_new_url_is_not(url, tmp_path):
-    with deploy(url, log=f"sqlite:///{tmp_path}/cards.db") as shop:
+@pytest.mark.parametrize("first", ["shop.db-log", "old.db"])
+def test_a_missing_log_at_a_url_is_rejected(url, tmp_path, first):
+    with deploy(url, log=f"sqlite:///{tmp_path}/{first}" if first == "old.db" else None) as shop:
         shop.pay(5)
-    (tmp_path / "cards.db").unlink()
     with deploy(url, log=f"sqlite:///{tmp_path}/cards.db") as shop:
         assert_rejected(shop, "cards.db is missing")
-    with deploy(url, log=f"sqlite:///{tmp_path}/of-a-test.db") as shop:
-        assert shop.count() == 0
+    (tmp_path / first).rename(tmp_path / "cards.db")
+    with deploy(url, log=f"sqlite:///{tmp_path}/cards.db") as shop:
+        assert shop.count() == 1

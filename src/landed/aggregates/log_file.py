@@ -27,7 +27,7 @@ def check_log_exists(database: str, log: str) -> None:
     if not _has_content(log) and _has_note(database):
         raise ConfigurationError(
             f"The event log {log} is missing or empty, but {database} has had one. Restore that file from "
-            "its own backup, because every aggregate would start empty. To discard the events instead, run: "
+            "its own backup, or move it here, because every aggregate would start empty. To discard the events instead, run: "
             f"sqlite3 {database} 'DROP VIEW {_VIEW}'"
         )
 

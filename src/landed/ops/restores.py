@@ -8,7 +8,7 @@ from typing import Final, NamedTuple
 from uuid import UUID
 
 from msgspec.structs import replace
-from sqlalchemy import select
+from sqlalchemy import select, text
 
 from landed._internal.task_errors import ActionRejectedError
 from landed.db import lineage, switchovers
@@ -97,11 +97,19 @@ def confirm(
         _store_and_close_incident(
             db, action, [replace(restore, is_pending=False) for restore in history]
         )
+        _mark_event_log(db)
         after = {"epoch": last.epoch, "lost_from_us": last.lost_from, "lost_until_us": last.at}
         return {"is_paused": is_detected}, {**after, "suspect_until_us": last.suspect_until}
 
     result = perform(db, action, "database.restore", restore_detection.SUBJECT, work)
     return RestoreHistory(lineage.read_restores(db.conn), state, result)
+
+
+def _mark_event_log(db: AppConnection) -> None:
+    """Make an event log in this database see a restore. A disk's snapshot leaves it no evidence of its own."""
+    may_update = "SELECT has_table_privilege(to_regclass('landed.landed_log'), 'UPDATE')"
+    if db.conn.dialect.name == "postgresql" and db.conn.scalar(text(may_update)):
+        db.conn.execute(text("UPDATE landed.landed_log SET timeline = ''"))
 
 
 def _list_promotions_us(db: AppConnection, history: Sequence[Restore], now_us: int) -> list[int]:
