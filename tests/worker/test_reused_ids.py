@@ -1,9 +1,12 @@
 """Keys that have the id of a row, on SQLite, which gives a deleted row's id to the next one."""
 
-from contextlib import nullcontext
+from contextlib import nullcontext, suppress
 
 import pytest
-from sqlalchemy import delete
+from pydantic import BaseModel
+from sqlalchemy import delete, insert
+from sqlalchemy.dialects import sqlite
+from sqlalchemy.exc import IntegrityError
 from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column
 
 from landed import ConfigurationError
@@ -93,6 +96,63 @@ async def test_a_new_row_does_not_get_the_work_of_a_deleted_one(app_db, driver, 
         assert await shop.transact(work)
         with pytest.raises(ConfigurationError, match="sqlite_autoincrement"):
             await shop.transact(work)
+
+
+class Reference(BaseModel):
+    id: int
+
+
+def add_row(db):
+    db.add(row := SalesOrder())
+    db.flush()
+    return row.id
+
+
+def add_rows(db):
+    db.add_all(rows := [SalesOrder(), SalesOrder()])
+    db.flush()
+    return rows[0].id
+
+
+def insert_row(db):
+    return db.execute(insert(SalesOrder)).inserted_primary_key[0]
+
+
+@on_sqlite
+@pytest.mark.parametrize("create", [add_row, add_rows, insert_row])
+@pytest.mark.parametrize("is_nested", [False, True])
+async def test_a_reused_id_is_noticed_if_a_helper_returns_only_that_id(app_db, create, is_nested):
+    shop = Shop(app_db)
+
+    @shop.landed.job(key="{sales_order.id}", atomic=False)
+    def pack(sales_order: Reference) -> None: ...
+
+    def work(db):
+        db.execute(delete(SalesOrder))
+        id = create(db)
+        return pack.later(db, Reference(id=id)) if is_nested else shop.calls["effect"](db, id)
+
+    async with shop:
+        await shop.transact(work)
+        with pytest.raises(ConfigurationError, match="sqlite_autoincrement"):
+            await shop.transact(work)
+
+
+@on_sqlite
+@pytest.mark.parametrize("prefix", ["OR IGNORE", "OR ABORT", "upsert"])
+async def test_an_insert_that_meets_an_existing_row_is_not_taken_for_a_new_one(app_db, prefix):
+    statement = sqlite.insert(SalesOrder).values(id=1)
+    statement = (
+        statement.on_conflict_do_nothing() if prefix == "upsert" else statement.prefix_with(prefix)
+    )
+
+    def work(db):
+        with suppress(IntegrityError), db.begin_nested():
+            db.execute(statement)
+        return shop.calls["effect"](db, 1).created
+
+    async with Shop(app_db) as shop:
+        assert [await shop.transact(work) for _ in range(2)] == [True, False]
 
 
 async def test_a_job_that_meets_a_reused_id_opens_an_incident(app_db):

@@ -20,6 +20,7 @@ from sqlalchemy.engine import ExceptionContext
 from landed._internal.process import PerProcess
 from landed.db.connection import change_listener
 from landed.db.deadlines import restart_deadline
+from landed.db.inserted_ids import record_insert
 from landed.db.writes import record_statement
 
 
@@ -139,6 +140,8 @@ def _on_execute(_cursor: object, statement: str, parameters: Any, context: Any) 
             restart_deadline()
         else:
             record_statement(context, statement)
+        if context.isinsert and context.dialect.name == "sqlite":
+            record_insert(context)
 
 
 def _on_execute_without_parameters(cursor: object, statement: str, context: Any) -> None:

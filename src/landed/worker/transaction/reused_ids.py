@@ -7,22 +7,17 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Iterator
-from typing import Any, Final
-from weakref import WeakKeyDictionary
+from functools import reduce
+from typing import Final
 
 from sqlalchemy import Table
-from sqlalchemy.orm import InstanceState, Session, SessionTransaction
+from sqlalchemy.orm import mapperlib
 
 from landed._internal.task_errors import MisuseError
-from landed.db.connection import is_postgres
+from landed.db.inserted_ids import Inserts
 from landed.worker.transaction.sessions import Tx
 
-_PARAMETER: Final = re.compile(r"\{(\w+)")
-_CREATED_KEYS: Final[WeakKeyDictionary[SessionTransaction, set[tuple[str, str]]]] = (
-    WeakKeyDictionary()
-)
-"""The functions and keys that each open transaction on SQLite has used first."""
+_PLACEHOLDER: Final = re.compile(r"\{([\w.]+)")
 
 
 def check_reused_id(
@@ -30,47 +25,40 @@ def check_reused_id(
 ) -> None:
     """Raise ``MisuseError`` if a used key has the id of a row that this transaction has inserted.
 
-    The row's model must have the name of the key's parameter, as ``Order`` for ``order`` or ``order_id``.
+    The row's model must have the name of the key's parameter, as ``Order`` for ``order``, ``order_id`` or ``order.id``.
     """
-    session = tx.session
-    if session is None or is_postgres(tx.conn.dialect):
+    if (inserts := Inserts.find(tx.conn)) is None:
         return
-    if (transaction := session.get_transaction()) is None:
-        return
-    created_keys = _CREATED_KEYS.setdefault(transaction, set())
     if is_new:
-        created_keys.add((function, key))
-    if (function, key) in created_keys:
+        inserts.mark((function, key))
         return
     values = json.loads(arguments)
-    for parameter in _PARAMETER.findall(template):
-        for row in _list_inserted(session):
-            if (table := _find_table(row, parameter, values.get(parameter))) is not None:
+    for placeholder in _PLACEHOLDER.findall(template):
+        *_, name = path = placeholder.split(".")
+        value = reduce(
+            lambda item, part: item.get(part) if isinstance(item, dict) else None, path, values
+        )
+        if not str(value).isdecimal():
+            continue
+        name = re.sub("_(id|pk)$", "", "_".join(path[-2:]) if name in ("id", "pk") else name)
+        for table in inserts.find_tables(int(str(value)), since=(function, key)):
+            if name.replace("_", "").lower() in _list_names(table):
                 raise MisuseError(
-                    f"{function}: the key {key!r} is already used, but its {row.class_.__name__} is new. "
+                    f"{function}: the key {key!r} is already used, but its row in {table.name} is new. "
                     "SQLite has given it the id of a deleted row. Declare "
-                    f'__table_args__ = {{"sqlite_autoincrement": True}}, recreate the table {table.name}, and '
+                    '__table_args__ = {"sqlite_autoincrement": True}, recreate that table, and '
                     "raise its row in sqlite_sequence above every id that it has had. If you assign "
                     "the ids yourself, declare the column with autoincrement=False instead."
                 )
 
 
-def _list_inserted(session: Session) -> Iterator[InstanceState[Any]]:
-    transaction = session.get_nested_transaction() or session.get_transaction()
-    while transaction is not None:
-        yield from list(transaction._new)  # SQLAlchemy has no public list of flushed inserts
-        transaction = transaction.parent
-
-
-def _find_table(row: InstanceState[Any], parameter: str, value: object) -> Table | None:
-    """Return a row's table if the parameter is named after its model, and has the id that SQLite assigned."""
-    table = row.mapper.base_mapper.local_table
-    if not isinstance(table, Table) or table.autoincrement_column is None:
-        return None
-    if row.identity is None or [*map(str, row.identity)] != [str(value)]:
-        return None
-    name = re.sub("_(id|pk)$", "", parameter).replace("_", "").lower()
-    names = {mapper.class_.__name__.lower() for mapper in row.mapper.iterate_to_root()}
-    names |= {model.removesuffix("model") for model in names}
-    names.add(table.name.replace("_", "").lower().removesuffix("s"))
-    return table if name in names else None
+def _list_names(table: Table) -> set[str]:
+    """Return the names of a table and of its models, as a parameter would have them."""
+    models = {
+        mapper.class_.__name__.lower()
+        for registry in mapperlib._all_registries()  # a table does not know its models
+        for mapper in registry.mappers
+        if mapper.base_mapper.local_table is table
+    }
+    own_name = table.name.replace("_", "").lower().removesuffix("s")
+    return {own_name, *models, *(model.removesuffix("model") for model in models)}
