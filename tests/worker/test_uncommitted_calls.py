@@ -54,6 +54,23 @@ class Shop(SampleApp):
         return await self.incidents()
 
 
+@pytest.mark.parametrize("is_joined", [False, True])
+async def test_a_session_on_a_connection_loses_its_call_only_if_it_owns_the_transaction(
+    app_db, is_joined
+):
+    async with Shop(app_db) as app:
+        with app.sessions.kw["bind"].connect() as conn:
+            if is_joined:
+                conn.begin()
+            with Session(conn) as db:
+                db.execute(note("placed"))
+                db.commit()
+                app.ship.later(db, "7")
+            conn.commit()
+        await app.work()
+        assert (len(app.done), len(await app.list_stored())) == (is_joined, not is_joined)
+
+
 async def test_each_line_gets_one_incident_whose_calls_an_operator_can_enqueue(app_db):
     async with Shop(app_db, keys=[KEY]) as app:
         for order in "secret-1", "secret-2":

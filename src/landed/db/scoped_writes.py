@@ -57,8 +57,8 @@ class _ScopedSessions:
             listener = factory, "after_transaction_create", _note_asyncio_task
             if isinstance(factory, sessionmaker) and not event.contains(*listener):
                 event.listen(*listener)
-            with suppress(AttributeError, KeyError):  # the factory may be any function
-                bind = factory.kw["bind"]
+            options = getattr(factory, "kw", {})  # the factory may be any function
+            for bind in filter(None, [options.get("bind"), *(options.get("binds") or {}).values()]):
                 watch_writes(getattr(bind, "sync_engine", bind).engine)
 
     def list_written(self) -> list[Session]:
