@@ -14,6 +14,7 @@ from datetime import timedelta
 from functools import partial
 from typing import Any
 
+import httpx
 import pytest
 from sqlalchemy import select
 from sqlalchemy.ext.asyncio import AsyncSession
@@ -468,6 +469,29 @@ async def test_an_error_about_an_effects_last_mail_proves_nothing_about_earlier_
         assert (server.accepted, results) == (accepted, outcomes)
         kinds = [incident["kind"] for incident in await app.incidents()]
         assert kinds == ([] if outcomes else ["error_after_mail"])
+
+
+@on_sqlite
+@pytest.mark.parametrize("status", [429, 200])
+@pytest.mark.parametrize("options", [{}, {"retries": 5}, {"on_unknown": "retry"}])
+async def test_an_effect_that_mails_before_its_write_is_repeated_only_if_it_allows_that(
+    app_db, status, options
+):
+    app, server, statuses = SampleApp(app_db), MailServer(), [200, status]
+    app.responses = lambda _: httpx.Response(statuses.pop())
+
+    @app.landed.effect(app.api, key=None, **options)
+    def welcome(api) -> None:
+        server.send("ann")
+        api.post("/contacts")
+
+    async with app:
+        app.enqueue(welcome)
+        await app.retry(3)
+        kinds = [incident["kind"] for incident in await app.incidents()]
+    has_failed = status != 200
+    assert len(server.accepted) == 1 + (has_failed and bool(options))
+    assert kinds == ["error_after_mail"] * (has_failed and not options)
 
 
 ENQUEUES = """
