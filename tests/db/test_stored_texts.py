@@ -8,6 +8,7 @@ RELEASED = {
     "WORKER_DIED": "the worker process died while running it",
     "LOST_RUN": "The task's worker stopped or became unreachable while running it.",
     "CUT_OFF_RUN": "An outage of the database interrupted the task.",
+    "PENDING_OUTCOME": "OutcomePendingError:",
     "NEVER_ENDED": "Its thread was still running, long after its timeout, when its worker stopped.",
     "PARSED_LATER": "parsed later, and stored as new events",
 }

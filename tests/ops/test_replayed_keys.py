@@ -80,3 +80,21 @@ async def test_only_a_key_that_may_replace_an_earlier_one_is_held(
         await replay(shop)
         assert len(await shop.incidents()) == is_held
     assert len(shop.notes()) == len(first if is_held else second)
+
+
+@on_sqlite
+async def test_a_job_without_a_key_is_held_if_its_handler_cannot_recognize_it(shop):
+    @shop.landed.job
+    def pay_out(db: Session) -> None:
+        db.execute(note("paid"))
+
+    @shop.stripe.on("settled", atomic=False)
+    def settle(event: ReceivedEvent) -> None:
+        with shop.sessions.begin() as db:
+            pay_out.later(db)
+
+    async with shop:
+        await shop.deliver("settled", {})
+        await shop.work()
+        await replay(shop)
+        assert (shop.notes(), len(await shop.incidents())) == (["paid"], 1)

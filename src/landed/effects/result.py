@@ -3,7 +3,8 @@
 # Annotations are not postponed, because they would be resolved in the package of `exported_from`.
 
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, fields
+from functools import partial
 from typing import Any
 
 from landed._internal.errors import OUTCOME_PENDING, Problem
@@ -44,14 +45,25 @@ class Result:
 class ResultWithoutValue(Result):
     """The result of an effect whose value is not stored. No stand-in can be mistaken for it."""
 
-    def __init__(self, problem: str, **fields: Any) -> None:
-        for name, value in {"_problem": problem, **fields}.items():
+    def __init__(self, problem: str, **others: Any) -> None:
+        for name, value in {"_problem": problem, **others}.items():
             object.__setattr__(self, name, value)
 
     @property
     def value(self) -> Any:
         """Raise ``LookupError`` with the reason."""
         raise LookupError(vars(self)["_problem"])
+
+    def _list_fields(self) -> dict[str, Any]:
+        return {one.name: getattr(self, one.name) for one in fields(Result) if one.name != "value"}
+
+    def __eq__(self, other: object) -> bool:
+        return isinstance(other, ResultWithoutValue) and self._list_fields() == other._list_fields()
+
+    __hash__ = None  # type: ignore[assignment]  # its arguments are a dict
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return partial(ResultWithoutValue, vars(self)["_problem"], **self._list_fields()), ()
 
     def __repr__(self) -> str:
         return f"<Result {self.key!r}: {self.state}, without a value>"
@@ -62,8 +74,8 @@ class OutcomePendingError(Problem):
     """``wait`` or ``now`` has ended without an outcome. The effect may have been executed, or may still be.
 
     Do not compensate, and do not enqueue it under a new key. A route that does not catch this error
-    responds with 409 ``outcome_pending`` and ``Retry-After``. After ``now`` with ``key=None``, a retry would
-    be another effect, so that response has no ``Retry-After``.
+    responds with 409 ``outcome_pending`` and ``Retry-After``. After ``now`` with ``key=None``, or a wait
+    for such an effect's handle, a retry would be another effect. That response has no ``Retry-After``.
 
     Attributes:
         result: The effect's last state. Its ``succeeded`` is ``None``.

@@ -1,4 +1,4 @@
-"""The check that a replay does not repeat a job or an effect under a new key.
+"""The check that a replay, or the retry of a task that has waited for an effect, does not repeat work under a new key.
 
 A handler that inserts a row, and enqueues a payout with that row's id, gets another id in a replay.
 """
@@ -31,17 +31,18 @@ def check_replayed_key(
     *,
     is_used: Callable[[], bool],
 ) -> None:
-    """Raise ``MisuseError`` if a replay enqueues a new key in place of one that its event has enqueued.
+    """Raise ``MisuseError`` if a repeated run enqueues a new key in place of one that an earlier run has enqueued.
 
     A new key is further work once the run has repeated all of the event's earlier keys of that function.
-    ``key`` is scoped to its tenant, and ``is_used`` returns whether it exists.
+    ``key`` is scoped to its tenant, or empty for work without one. ``is_used`` returns whether it exists.
     """
     cause = tx.cause
-    if cause.kind != "receipt" or not cause.origin.startswith(ORIGIN_PREFIX):
+    is_replay = cause.kind == "receipt" and cause.origin.startswith(ORIGIN_PREFIX)
+    if not is_replay and not (cause.follows_wait and kind == "effect"):
         return
     if function not in cause.unrepeated_keys:
         read_keys = _read_job_keys if kind == "job" else _read_effect_keys
-        is_allowed = _allows_new_keys(tx.conn, cause.origin)
+        is_allowed = is_replay and _allows_new_keys(tx.conn, cause.origin)
         cause.unrepeated_keys[function] = (
             set() if is_allowed else read_keys(tx.conn, cause, function)
         )
@@ -49,10 +50,16 @@ def check_replayed_key(
     if key in earlier_keys:
         earlier_keys.remove(key)
     elif earlier_keys and not is_used():
+        new = f"the new key {unscoped(key)!r}" if key else "a new key"
+        earlier = unscoped(min(earlier_keys))
         raise MisuseError(
-            f"This replay would run {function} again under the new key {unscoped(key)!r}. The event has "
-            f"already enqueued it as {unscoped(min(earlier_keys))!r}. Discard this run. If the new key "
-            "is really other work, then repeat `landed replay` with --allow-new-keys."
+            f"This replay would run {function} again under {new}. The event has already enqueued it as "
+            f"{earlier!r}. Discard this run. If the new key is really other work, then repeat "
+            "`landed replay` with --allow-new-keys."
+            if is_replay
+            else f"This retry would run {function} again under {new}. The last run stopped waiting for "
+            f"{earlier!r}, which continues. Discard this task, or retry it if the new key is other work. "
+            "Catch landed.OutcomePendingError in the function, or pass retries= if a repeat is safe."
         )
 
 
