@@ -15,14 +15,14 @@ from itertools import count
 from typing import Any, Final
 from weakref import WeakKeyDictionary
 
-from landed.worker.definitions.sent_mail import SentMail
-from landed.worker.definitions.thread_callers import (
+from landed._internal.thread_callers import (
     POOL,
     find_frame,
     find_own_future,
     is_held_by,
     iter_awaiting_contexts,
 )
+from landed.worker.definitions.sent_mail import SentMail
 
 _Senders = dict[SentMail, bool]
 """The records of some calls, each with whether the mail is certainly its own."""

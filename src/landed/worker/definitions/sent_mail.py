@@ -8,7 +8,7 @@ from typing import Any, Final
 from weakref import WeakKeyDictionary, WeakSet, ref
 
 from landed._internal.causes import iter_causes
-from landed.worker.definitions.thread_callers import find_frame
+from landed._internal.thread_callers import find_frame
 
 _END_OF_MAIL: Final = b"\r\n.\r\n"
 _IDLE_WAIT_S: Final = 1.0
