@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import asyncio
+from concurrent.futures import ThreadPoolExecutor
+from contextvars import copy_context
 from typing import Any
 
 import pytest
@@ -96,6 +98,30 @@ async def test_an_async_task_fails_too(app_db, atomic):
             await job.later(db)
         await app.work()
         assert await is_parked(app)
+
+
+@on_sqlite
+@pytest.mark.parametrize(
+    ("calls", "is_lost"), [(["add"], True), (["add", "commit"], False), (["read"], False)]
+)
+async def test_a_write_that_is_left_in_the_session_of_a_pools_thread_fails_the_task(
+    app_db, calls, is_lost
+):
+    app = SampleApp(app_db)
+    audit = scoped_session(app.sessions)
+    steps = {"add": lambda: audit.add(Note()), "commit": audit.commit, "read": audit.connection}
+
+    @app.landed.job(atomic=False)
+    async def export() -> None:
+        for call in calls:
+            await asyncio.wrap_future(pool.submit(copy_context().run, steps[call]))
+
+    with ThreadPoolExecutor(1) as pool:
+        async with app:
+            app.enqueue(export)
+            await app.work()
+            pool.submit(audit.remove)
+            assert await is_parked(app) == is_lost
 
 
 @on_sqlite

@@ -18,8 +18,10 @@ from sqlalchemy.util import greenlet_spawn
 
 from landed._internal.process import running_loop
 from landed._internal.task_errors import MisuseError
+from landed._internal.thread_callers import find_own_future
 from landed.db.checks import watch_writes
 from landed.db.sessions import TASK_TX
+from landed.db.thread_writes import THREAD_TRANSACTIONS, ThreadTransaction
 from landed.db.writes import SessionWrites
 
 _KINDS: Final = (scoped_session, async_scoped_session)
@@ -54,18 +56,22 @@ class _ScopedSessions:
         self._found = list(map(ref, found))
         for scoped in found:
             factory = scoped.session_factory
-            listener = factory, "after_transaction_create", _note_asyncio_task
+            listener = factory, "after_transaction_create", _note_beginning
             if isinstance(factory, sessionmaker) and not event.contains(*listener):
                 event.listen(*listener)
             options = getattr(factory, "kw", {})  # the factory may be any function
             for bind in filter(None, [options.get("bind"), *(options.get("binds") or {}).values()]):
                 watch_writes(getattr(bind, "sync_engine", bind).engine)
 
+    def list_current(self) -> list[Session]:
+        """Return the sessions of the caller's scopes."""
+        return list(filter(None, (_find_current(one()) for one in self._found)))
+
     def list_written(self) -> list[Session]:
         """Return the sessions of the caller's scopes that have writes which nobody else will commit."""
         if len(sys.modules) != self._module_count:  # a function may import its helper late
             self.search()
-        sessions = filter(None, (_find_current(one()) for one in self._found))
+        sessions = self.list_current()
         return [db for db in sessions if not _has_other_owner(db) and SessionWrites(db).exist()]
 
 
@@ -78,10 +84,15 @@ def _find_current(scoped: Any) -> Session | None:
     return None
 
 
-def _note_asyncio_task(session: Session, transaction: SessionTransaction) -> None:
-    if transaction.parent is None:
-        task = running_loop() and asyncio.current_task()
-        session.info[_BEGUN_BY] = ref(task) if task else None
+def _note_beginning(session: Session, transaction: SessionTransaction) -> None:
+    if transaction.parent is not None:
+        return
+    task = running_loop() and asyncio.current_task()
+    session.info[_BEGUN_BY] = ref(task) if task else None
+    begun = THREAD_TRANSACTIONS.get()
+    future = None if begun is None or task else find_own_future()
+    if begun is not None and future is not None and session in _SCOPED_SESSIONS.list_current():
+        begun.append(ThreadTransaction(session, transaction, future))
 
 
 def _has_other_owner(session: Session) -> bool:
@@ -121,17 +132,20 @@ class ScopedWritesCheck:
     a test's factories, are left alone.
     """
 
-    __slots__ = ("_earlier", "_is_atomic")
+    __slots__ = ("_earlier", "_in_threads", "_is_atomic", "_token")
 
     def __init__(self, *, is_atomic: bool = False) -> None:
         self._is_atomic = is_atomic
 
     def __enter__(self) -> None:
         self._earlier = _SCOPED_SESSIONS.list_written()
+        self._in_threads: list[ThreadTransaction] = []
+        self._token = THREAD_TRANSACTIONS.set(self._in_threads)
 
     def __exit__(self, _type: object, error: BaseException | None, _traceback: object) -> None:
         if sessions := self._list_lost(error):
             _discard(sessions, error)
+        self._check_threads(error)
 
     async def __aenter__(self) -> None:
         self.__enter__()
@@ -139,8 +153,14 @@ class ScopedWritesCheck:
     async def __aexit__(self, _type: object, error: BaseException | None, _: object) -> None:
         if sessions := self._list_lost(error):
             await greenlet_spawn(_discard, sessions, error)
+        self._check_threads(error)
+
+    def _check_threads(self, error: BaseException | None) -> None:
+        if error is None and any(one.is_lost() for one in self._in_threads):
+            raise MisuseError(_LOST)
 
     def _list_lost(self, error: BaseException | None) -> list[Session]:
+        THREAD_TRANSACTIONS.reset(self._token)
         sessions = [db for db in _SCOPED_SESSIONS.list_written() if db not in self._earlier]
         left = _LEFT_TO_TEARDOWN.get()
         if (
