@@ -237,11 +237,6 @@ def send_webhooks(server: Server, count: int) -> dict[str, Sample]:
 def aggregates(bench: Bench) -> Iterator[Row]:
     """Commands that each append one event to an aggregate."""
 
-    def run_commands(app: App, callers: int, count: int) -> Sample:
-        with app.deployment.meter(count) as meter:
-            app.call("run", count=count, callers=callers)
-        return meter.sample()
-
     def measure(callers: int, *names: str) -> list[list[Sample]]:
         apps = {name: bench.deploy(name).start_app(f"cards:{name}Cards") for name in names}
         sides = {name: (partial(run_commands, app, callers), 200) for name, app in apps.items()}
@@ -253,6 +248,12 @@ def aggregates(bench: Bench) -> Iterator[Row]:
     yield Row("An aggregate's commands, 10 threads", own, "eventsourcing", other)
     title = "An aggregate's commands, 10 async tasks"
     yield Row(title, own_async, "eventsourcing with 10 threads", other)
+
+
+def run_commands(app: App, callers: int, count: int) -> Sample:
+    with app.deployment.meter(count) as meter:
+        app.call("run", count=count, callers=callers)
+    return meter.sample()
 
 
 @scenario
@@ -600,9 +601,14 @@ def start_tasks(name: str, bench: Bench, **environment: str) -> Run:
     return start_queue(bench, "Landed", name, **environment).drain
 
 
-def start_requests(bench: Bench, **environment: str) -> Run:
-    server = bench.deploy("Landed", **environment).start_server("orders:with_run")
+def start_requests(factory: str, bench: Bench, **environment: str) -> Run:
+    server = bench.deploy("Landed", **environment).start_server(f"orders:{factory}")
     return partial(place_orders, server)
+
+
+def start_commands(bench: Bench, **environment: str) -> Run:
+    app = bench.deploy("Landed", **environment).start_app("cards:LandedCards")
+    return partial(run_commands, app, 1)
 
 
 def start_intake(bench: Bench, **environment: str) -> Run:
@@ -616,7 +622,11 @@ WORKLOADS: Final[dict[str, tuple[Callable[..., Run], int]]] = {
     "Django jobs": (partial(start_jobs, services.DJANGO_LANDED), 250),
     "Async jobs without `batch=`": (partial(start_tasks, "LandedJobs"), 150),
     "Instant effects with aiohttp, 32 at once": (partial(start_tasks, "LandedAiohttpCalls"), 200),
-    "Requests with `landed.run`": (start_requests, 96),
+    "Requests with `landed.run`": (partial(start_requests, "with_run"), 96),
+    "Requests with `@landed.once`": (partial(start_requests, "with_once"), 96),
+    "The same `@task`": (partial(start_jobs, services.DJANGO_BACKEND), 100),
+    "Async jobs with `batch=50`": (partial(start_tasks, "LandedBatchLoop"), 1000),
+    "An aggregate's commands, 1 thread": (start_commands, 200),
     "Webhook intake, 32 senders": (start_intake, 256),
     "Checkouts, from the webhook to the email": (
         lambda bench, **environment: partial(check_out, start_checkouts(bench, **environment)),
@@ -628,7 +638,7 @@ WORKLOADS: Final[dict[str, tuple[Callable[..., Run], int]]] = {
 
 @scenario
 def previous_release(bench: Bench) -> Iterator[Row]:
-    """Jobs, effects, requests, webhooks and checkouts beside the previous release of Landed."""
+    """Jobs, effects, requests, commands, webhooks and checkouts beside the previous release of Landed."""
     releases = {"Landed": {}, f"Landed {PREVIOUS_VERSION}": bench.check_out(PREVIOUS_COMMIT)}
     for title, (start, count) in WORKLOADS.items():
         with bench.cleanup:
