@@ -71,6 +71,17 @@ async def test_a_session_on_a_connection_loses_its_call_only_if_it_owns_the_tran
         assert (len(app.done), len(await app.list_stored())) == (is_joined, not is_joined)
 
 
+@pytest.mark.parametrize("end", ["commit", "rollback"])
+async def test_the_application_may_end_the_transaction_on_the_sessions_connection(app_db, end):
+    async with Shop(app_db) as app:
+        with app.sessions.kw["bind"].connect() as conn, Session(conn) as db:
+            for order in "78":
+                app.ship.later(db, order)
+                getattr(conn, end)()
+        await app.work()
+        assert (len(app.done), await app.list_stored()) == (2 * (end == "commit"), [])
+
+
 async def test_each_line_gets_one_incident_whose_calls_an_operator_can_enqueue(app_db):
     async with Shop(app_db, keys=[KEY]) as app:
         for order in "secret-1", "secret-2":
