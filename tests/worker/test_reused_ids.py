@@ -1,6 +1,7 @@
 """Keys that have the id of a row, on SQLite, which gives a deleted row's id to the next one."""
 
 from contextlib import nullcontext, suppress
+from functools import partial
 
 import pytest
 from pydantic import BaseModel
@@ -74,7 +75,7 @@ class Shop(SampleApp):
 
 def replace_row(db, model, later, *, in_savepoint=False):
     """Delete all rows, insert one, and enqueue its work twice. Return whether that was new."""
-    db.execute(delete(model))
+    db.execute(delete(getattr(model, "func", model)))
     with db.begin_nested() if in_savepoint else nullcontext():
         db.add(row := model())
         db.flush()
@@ -153,6 +154,25 @@ async def test_an_insert_that_meets_an_existing_row_is_not_taken_for_a_new_one(a
 
     async with Shop(app_db) as shop:
         assert [await shop.transact(work) for _ in range(2)] == [True, False]
+
+
+@on_sqlite
+async def test_an_id_that_the_application_assigns_is_not_taken_for_a_reused_one(app_db):
+    async with Shop(app_db) as shop:
+
+        def work(db):
+            return replace_row(db, partial(SalesOrder, id=583231), shop.calls["job"])
+
+        assert [await shop.transact(work) for _ in range(2)] == [True, False]
+
+
+@on_sqlite
+async def test_an_insert_whose_result_is_not_read_can_commit(app_db):
+    async with Shop(app_db) as shop:
+        await shop.transact(
+            lambda db: bool(db.execute(insert(SalesOrder).returning(SalesOrder.id)))
+        )
+        assert await shop.transact(lambda db: db.get(SalesOrder, 1) is not None)
 
 
 async def test_a_job_that_meets_a_reused_id_opens_an_incident(app_db):

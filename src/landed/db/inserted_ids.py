@@ -1,4 +1,4 @@
-"""The ids of the rows that the application has inserted in an open transaction on SQLite.
+"""The ids that SQLite has assigned in an open transaction.
 
 A session forgets a flushed row as soon as nothing else refers to it, as when a helper returns only its id.
 """
@@ -40,8 +40,7 @@ class Inserts:
         ):  # one statement may insert its rows in several steps
             return
         table = latest.compiled.compile_state.dml_table
-        rows = vars(latest).get("inserted_primary_key_rows")
-        if rows and getattr(table, "autoincrement_column", None) is not None:
+        if rows := vars(latest).get("inserted_primary_key_rows"):
             self._count += 1
             numbers = self._numbers.setdefault(table, {})
             numbers.update((row[0], self._count) for row in rows if len(row) == 1)
@@ -61,11 +60,22 @@ class Inserts:
 def record_insert(context: Any) -> None:
     """Remember an INSERT that is about to be executed."""
     conn = context.root_connection
-    statement = context.compiled.compile_state.statement
-    # An upsert or an INSERT OR IGNORE may report the id of an existing row.
-    is_upsert = statement._post_values_clause is not None or statement._prefixes
-    if is_upsert or (transaction := conn.get_transaction()) is None:
+    if not _reports_assigned_ids(context) or (transaction := conn.get_transaction()) is None:
         return
     if (inserts := Inserts.find(conn)) is None:
         inserts = vars(conn)[_INSERTS] = Inserts(transaction)
     inserts.begin_statement(context)
+
+
+def _reports_assigned_ids(context: Any) -> bool:
+    state = context.compiled.compile_state
+    statement, column = state.statement, getattr(state.dml_table, "autoincrement_column", None)
+    return (
+        column is not None
+        and context.compiled_parameters[0].get(column.key) is None
+        # An upsert or an INSERT OR IGNORE may report the id of an existing row.
+        and statement._post_values_clause is None
+        and not statement._prefixes
+        # A commit would fail while a remembered cursor has unread rows.
+        and not statement._returning
+    )

@@ -47,8 +47,7 @@ def check_reused_id(
                     f"{function}: the key {key!r} is already used, but its row in {table.name} is new. "
                     "SQLite has given it the id of a deleted row. Declare "
                     '__table_args__ = {"sqlite_autoincrement": True}, recreate that table, and '
-                    "raise its row in sqlite_sequence above every id that it has had. If you assign "
-                    "the ids yourself, declare the column with autoincrement=False instead."
+                    "raise its row in sqlite_sequence above every id that it has had."
                 )
 
 
