@@ -115,3 +115,27 @@ async def test_the_retry_of_a_task_does_not_repeat_its_now(app_db):
         app.enqueue(remind)
         await app.retry(3)
         assert len(app_db.rows(select(effect_rows))) == 1
+
+
+@on_sqlite
+async def test_a_loop_over_unpaid_invoices_continues_after_a_slow_charge(app_db):
+    app, runs = SampleApp(app_db), []
+
+    @app.landed.effect(app.api, key="{invoice}")
+    def charge(api, invoice: int):
+        return api.post("/charges")
+
+    @app.landed.job(atomic=False, backoff=60)
+    def bill() -> None:
+        runs.append(1)
+        for invoice in [1, 2] if len(runs) == 1 else [2, 3]:
+            with app.sessions.begin() as db:
+                charge.options(after=60 if invoice == 2 else None).later(db, invoice)
+        if len(runs) == 1:
+            charge.wait_sync(2, timeout=0.01)
+
+    async with app:
+        app.enqueue(bill)
+        await app.work()
+        await app.retry(3)
+        assert (len(runs), (await charge.get(3)).succeeded, await app.incidents()) == (2, True, [])

@@ -41,11 +41,15 @@ def check_replayed_key(
     if not is_replay and not (cause.follows_wait and kind == "effect"):
         return
     if function not in cause.unrepeated_keys:
-        read_keys = _read_job_keys if kind == "job" else _read_effect_keys
-        is_allowed = is_replay and _allows_new_keys(tx.conn, cause.origin)
-        cause.unrepeated_keys[function] = (
-            set() if is_allowed else read_keys(tx.conn, cause, function)
-        )
+        if not is_replay:
+            keys = _read_awaited_keys(tx.conn, cause, function)
+        elif _allows_new_keys(tx.conn, cause.origin):
+            keys = set()
+        elif kind == "job":
+            keys = _read_job_keys(tx.conn, cause, function)
+        else:
+            keys = set(_read_effect_keys(tx.conn, cause, function))
+        cause.unrepeated_keys[function] = keys
     earlier_keys = cause.unrepeated_keys[function]
     if key in earlier_keys:
         earlier_keys.remove(key)
@@ -77,9 +81,16 @@ def _read_job_keys(conn: Connection, cause: Cause, function: str) -> set[str]:
     return {key or "" for key in conn.scalars(select(row.key).where(*is_own))}
 
 
-def _read_effect_keys(conn: Connection, cause: Cause, function: str) -> set[str]:
+def _read_awaited_keys(conn: Connection, cause: Cause, function: str) -> set[str]:
+    """Return the keys that a retry must repeat. A loop over many rows may skip those that have finished."""
+    keys = _read_effect_keys(conn, cause, function)
+    return {key for key, is_finished in keys.items() if not is_finished or len(keys) == 1}
+
+
+def _read_effect_keys(conn: Connection, cause: Cause, function: str) -> dict[str, bool]:
+    """Return the keys of a cause's effects, each with whether its effect has finished."""
     query = (
-        select(*effects.c["effect_key", "tenant"])
+        select(effects.c.effect_key, effects.c.tenant, effects.c.finished_at.is_not(None))
         .join(effect_causes, effect_causes.c.effect_id == effects.c.effect_id)
         .where(
             effect_causes.c.cause_kind == cause.kind,
@@ -87,4 +98,4 @@ def _read_effect_keys(conn: Connection, cause: Cause, function: str) -> set[str]
             effects.c.function == function,
         )
     )
-    return {scoped(key or "", tenant) for key, tenant in conn.execute(query)}
+    return {scoped(key or "", tenant): is_over for key, tenant, is_over in conn.execute(query)}
