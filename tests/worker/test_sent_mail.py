@@ -228,6 +228,44 @@ async def test_the_mail_of_a_route_does_not_count_for_a_job_beside_it(app_db):
 
 
 @on_sqlite
+async def test_the_mail_of_an_async_route_does_not_count_for_a_job_on_its_loop(app_db):
+    app, server, runs = SampleApp(app_db), MailServer(), []
+    has_started, is_sent = asyncio.Event(), asyncio.Event()
+
+    @app.landed.job(atomic=False)
+    async def export() -> None:
+        has_started.set()
+        runs.append(await is_sent.wait())
+        raise ConnectionError
+
+    async def route():
+        await has_started.wait()
+        server.send("ann")
+        is_sent.set()
+
+    async with app:
+        app.enqueue(export)
+        await asyncio.gather(route(), app.retry(2))
+        assert (len(runs) > 1, await app.incidents()) == (True, [])
+
+
+@on_sqlite
+async def test_an_effects_mail_about_its_failed_write_does_not_end_its_retries(app_db):
+    app, server, statuses = SampleApp(app_db), MailServer(), [200, 429]
+    app.responses = lambda _: httpx.Response(statuses.pop())
+
+    @app.landed.effect(app.api, key=None)
+    def charge(api) -> None:
+        if api.post("/charges").is_error:
+            server.send("admin")
+
+    async with app:
+        app.enqueue(charge)
+        await app.retry(3)
+        assert (statuses, await app.incidents()) == ([], [])
+
+
+@on_sqlite
 @pytest.mark.parametrize("kind", ["job", "effect"])
 @pytest.mark.parametrize("in_thread", [asyncio.to_thread, in_executor])
 async def test_a_mail_that_is_on_its_way_when_another_fails_is_not_repeated(

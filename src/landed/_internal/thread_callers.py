@@ -57,7 +57,7 @@ def is_held_by(thread_id: int, future: Future[Any] | None) -> bool:
     for frame in _iter_frames(thread_id):
         if frame.f_globals.get("__name__") == POOL and frame.f_code.co_name == "shutdown":
             return thread in getattr(frame.f_locals["self"], "_threads", ())
-        for value in list(frame.f_locals.values()):
+        for value in [] if frame.f_locals is frame.f_globals else list(frame.f_locals.values()):
             items = value if type(value) in (list, tuple, set, dict) else [value]
             if any(map(is_wanted, islice(items, _ITEMS_MAX))):
                 return True

@@ -15,6 +15,7 @@ from itertools import count
 from typing import Any, Final
 from weakref import WeakKeyDictionary
 
+from landed._internal.process import running_loop
 from landed._internal.thread_callers import (
     POOL,
     find_frame,
@@ -51,7 +52,8 @@ class MailWatch:
         if self._mail is not None:
             _install_hook()
             self._mail.thread_id = threading.get_ident()
-            _RUNNING.add(self._mail)
+            if running_loop() is None:  # an event loop's stack may be that of another task
+                _RUNNING.add(self._mail)
         self._token = _WATCHING.set(self._mail)
 
     def __exit__(self, *_error: object) -> None:
