@@ -212,10 +212,11 @@ def test_a_backup_without_the_logs_file_is_rejected(url, tmp_path, is_locked):
 
 
 @pytest.mark.parametrize("first", ["shop.db-log", "old.db"])
-def test_a_missing_log_at_a_url_is_rejected(url, tmp_path, first):
+def test_a_missing_log_at_a_url_is_rejected(url, tmp_path, monkeypatch, first):
     with deploy(url, log=f"sqlite:///{tmp_path}/{first}" if first == "old.db" else None) as shop:
         shop.pay(5)
     with deploy(url, log=f"sqlite:///{tmp_path}/cards.db") as shop:
+        monkeypatch.delenv("PYTEST_CURRENT_TEST")
         assert_rejected(shop, "cards.db is missing")
     (tmp_path / first).rename(tmp_path / "cards.db")
     with deploy(url, log=f"sqlite:///{tmp_path}/cards.db") as shop:
