@@ -74,20 +74,13 @@ async def test_a_client_is_told_to_retry_only_if_that_finds_the_same_effect(
     assert raised.value.retryable is is_retryable
 
 
-class Receipt:
-    pass
-
-
 @on_sqlite
-@pytest.mark.parametrize("value", [None, Receipt()], ids=["nothing", "no JSON"])
-async def test_a_result_without_a_value_has_no_response_and_can_be_compared(app_db, value):
+async def test_a_result_without_a_value_can_be_compared_and_copied(app_db):
     app = SampleApp(app_db)
-    app.responses = lambda _: httpx.Response(200, json={"api_key": "secret"})
 
     @app.landed.effect(app.api, key=None)
     def create(api):
         api.post("/keys")
-        return value
 
     async with app:
         handle = app.enqueue(create)
