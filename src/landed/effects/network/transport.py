@@ -607,6 +607,8 @@ def parse_retry_after(headers: Mapping[str, str]) -> float | None:
     This never raises. A header that cannot be read counts as absent.
     """
     text = headers.get("retry-after", "").strip()
+    if not text:
+        return None
     if re.fullmatch(r"[0-9]{1,18}", text):
         return float(text)
     until_s = _parse_http_date(text)
