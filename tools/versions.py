@@ -61,6 +61,8 @@ TESTS = [
     "tests/worker/test_late_start.py",
     "tests/worker/test_arguments.py",
     "tests/worker/test_schedules.py",
+    "tests/worker/test_reused_ids.py",
+    "tests/worker/test_scoped_writes.py",
     "tests/worker/test_sent_mail.py",
     "tests/worker/test_wrapped_functions.py",
     "examples/applications/flask_shop",

@@ -16,7 +16,7 @@ from functools import partial
 from itertools import islice
 from operator import is_
 from types import FrameType
-from typing import Any, Final
+from typing import Any, Final, cast
 
 POOL: Final = "concurrent.futures.thread"
 _ITEMS_MAX: Final = 10_000
@@ -34,8 +34,11 @@ def find_frame(
 
 def find_own_future() -> Future[Any] | None:
     """Return the future of the function that this thread runs for a pool."""
-    frame = find_frame(POOL, "run")
-    return None if frame is None else getattr(frame.f_locals.get("self"), "future", None)
+    for frame in _iter_frames(None):
+        is_of_pool = frame.f_globals.get("__name__") == POOL
+        if is_of_pool and (future := getattr(frame.f_locals.get("self"), "future", None)):
+            return cast("Future[Any]", future)
+    return None
 
 
 def iter_awaiting_contexts(future: Future[Any]) -> Iterator[Context]:
