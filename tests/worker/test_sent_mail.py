@@ -532,6 +532,21 @@ async def test_an_effect_that_mails_before_its_write_is_repeated_only_if_it_allo
     assert kinds == ["error_after_mail"] * (has_failed and not options)
 
 
+@on_sqlite
+async def test_a_mail_about_a_decline_leaves_an_sdks_rejection_final(app_db):
+    app, server = SampleApp(app_db), MailServer()
+
+    @app.landed.effect(app.api, key=None, on_unknown="incident")
+    def charge(api) -> None:
+        server.send("ann")
+        raise Rejected("declined")
+
+    async with app:
+        handle = app.enqueue(charge)
+        await app.retry(2)
+        assert ((await charge.get(handle)).succeeded, server.accepted) == (False, ["ann"])
+
+
 ENQUEUES = """
 import sys
 from sqlalchemy import create_engine
