@@ -143,6 +143,7 @@ class ScopedWritesCheck:
         self._token = THREAD_TRANSACTIONS.set(self._in_threads)
 
     def __exit__(self, _type: object, error: BaseException | None, _traceback: object) -> None:
+        THREAD_TRANSACTIONS.reset(self._token)
         if sessions := self._list_lost(error):
             _discard(sessions, error)
         self._check_threads(error)
@@ -151,6 +152,7 @@ class ScopedWritesCheck:
         self.__enter__()
 
     async def __aexit__(self, _type: object, error: BaseException | None, _: object) -> None:
+        THREAD_TRANSACTIONS.reset(self._token)
         if sessions := self._list_lost(error):
             await greenlet_spawn(_discard, sessions, error)
         self._check_threads(error)
@@ -160,7 +162,6 @@ class ScopedWritesCheck:
             raise MisuseError(_LOST)
 
     def _list_lost(self, error: BaseException | None) -> list[Session]:
-        THREAD_TRANSACTIONS.reset(self._token)
         sessions = [db for db in _SCOPED_SESSIONS.list_written() if db not in self._earlier]
         left = _LEFT_TO_TEARDOWN.get()
         if (
