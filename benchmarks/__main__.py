@@ -54,6 +54,7 @@ def run(options: argparse.Namespace) -> tuple[Results, list[str]]:
         sys.exit(f"{e.name} is not installed. Run `make bench`, which installs it.")
     unfinished = list(options.names)
     with open_bench(is_quick=options.quick, rounds=options.rounds, src=options.src) as bench:
+        bench.against = options.against
         bench.conditions["versions"] |= versions
         results = Results(bench.conditions)
         for number, name in enumerate(options.names, 1):
@@ -98,6 +99,7 @@ def parse_options() -> argparse.Namespace:
         default=SRC,
         help="measure the package `landed` in this folder (default: the installed one)",
     )
+    add("--against", metavar="COMMIT", help="in previous_release, compare with this commit instead")
     add("--load", type=Path, metavar="FILE", help="show saved results instead of measuring")
     add("--publish", action="store_true", help="update the table and chart in the README")
     options = parser.parse_args()
@@ -107,8 +109,8 @@ def parse_options() -> argparse.Namespace:
         parser.error(f"unknown scenario {unknown[0]}. Choose from: {', '.join(SCENARIOS)}")
     if options.load and (options.names or options.quick or options.rounds):
         parser.error("--load measures nothing, so it takes no scenario, --quick or --rounds")
-    if options.publish and options.names:
-        parser.error("--publish replaces the whole table, so it takes no scenario")
+    if options.publish and (options.names or options.against):
+        parser.error("--publish replaces the whole table, so it takes no scenario or --against")
     if options.rounds is not None and options.rounds < 1:
         parser.error("--rounds must be at least 1")
     options.names = list(dict.fromkeys(options.names or SCENARIOS))

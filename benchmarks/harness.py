@@ -68,6 +68,8 @@ class Bench:
     src: Path
     """The folder from which the applications import Landed."""
     conditions: dict[str, Any]
+    against: str | None = None
+    """The commit to compare with, instead of the previous release."""
     cleanup: ExitStack = field(default_factory=ExitStack)
     started: float = field(default_factory=time.monotonic)
 

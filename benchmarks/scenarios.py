@@ -37,6 +37,8 @@ from tests.support.broker_peers import cloudevent, peer_of
 from tests.support.brokers import Broker, running
 
 Scenario = Callable[[Bench], Iterator[Row]]
+Run = Callable[[int], Sample]
+"""Runs this many tasks, and measures them."""
 SCENARIOS: dict[str, Scenario] = {}
 Figures = Mapping[str, list[Sample]]
 """The samples of one side, by what they measure, such as ``rate`` or ``logins``."""
@@ -362,32 +364,39 @@ def run_bursts(workers: Workers, count: int) -> dict[str, Sample]:
 @scenario
 def messages(bench: Bench) -> Iterator[Row]:
     """Messages through an inbox and an outbox on NATS."""
-    broker = bench.cleanup.enter_context(running("nats"))
-
-    def start(library: str, name: str, count: int) -> tuple[Callable[[int], Sample], int]:
-        async def create_streams() -> None:
-            async with peer_of(broker) as peer:
-                await peer.create(name)
-                await peer.create(f"{name}out")
-
-        bench.progress(f"starting {name}")
-        asyncio.run(create_streams())
-        app = bench.deploy(library).start_app(f"brokers:{name}", BENCH_BROKER_URL=broker.url(name))
-        return partial(relay, broker, name, app), count
-
-    sides = [
-        ("Landed", "LandedBatches", 600),
-        ("hand-written", "HandWritten", 600),
-        ("hand-written", "HandWrittenBatches", 600),
-        ("Landed", "LandedSingle", 300),
-    ]
-    # Each slice starts a worker, because a suspended one would miss its broker's timeouts.
-    samples = compare(bench, {side[1]: start(*side) for side in sides}, share=0.5)
-    batches, by_hand, batches_by_hand, single = samples.values()
+    sides = {
+        name: (start_relay(library, name, bench), count)
+        for library, name, count in (
+            ("Landed", "LandedBatches", 600),
+            ("hand-written", "HandWritten", 600),
+            ("hand-written", "HandWrittenBatches", 600),
+            ("Landed", "LandedSingle", 300),
+        )
+    }
+    batches, by_hand, batches_by_hand, single = compare(bench, sides, share=0.5).values()
     title, each = "Broker messages with `batch=50`", "hand-written, one transaction each"
     yield Row(title, batches, each, by_hand)
     yield Row(title, batches, "hand-written, in batches", batches_by_hand)
     yield Row("Broker messages without `batch=`", single, each, by_hand)
+
+
+def start_relay(library: str, name: str, bench: Bench, **environment: str) -> Run:
+    """Start NATS and a class of ``apps.brokers``.
+
+    Each slice starts a worker, because a suspended one would miss its broker's timeouts.
+    """
+    bench.progress(f"starting {name}")
+    broker = bench.cleanup.enter_context(running("nats"))
+
+    async def create_streams() -> None:
+        async with peer_of(broker) as peer:
+            await peer.create(name)
+            await peer.create(f"{name}out")
+
+    asyncio.run(create_streams())
+    deployment = bench.deploy(library, **environment)
+    app = deployment.start_app(f"brokers:{name}", BENCH_BROKER_URL=broker.url(name))
+    return partial(relay, broker, name, app)
 
 
 def relay(broker: Broker, subject: str, app: App, count: int) -> Sample:
@@ -588,10 +597,6 @@ def work_for(app: App, count: int) -> Sample:
 # --- Beside the previous release, because a noisy peer can look like a slowdown of Landed
 
 
-Run = Callable[[int], Sample]
-"""Runs this many tasks, and measures them."""
-
-
 def start_jobs(setup: Setup, bench: Bench, **environment: str) -> Run:
     return partial(Service(bench, setup.using(**environment)).start_workers().drain, kind="job")
 
@@ -621,6 +626,8 @@ WORKLOADS: Final[dict[str, tuple[Callable[..., Run], int]]] = {
     "Django jobs": (partial(start_jobs, services.DJANGO_LANDED), 250),
     "Async jobs without `batch=`": (partial(start_tasks, "LandedJobs"), 150),
     "Instant effects with aiohttp, 32 at once": (partial(start_tasks, "LandedAiohttpCalls"), 200),
+    "Instant effects with httpx, 8 at once": (partial(start_tasks, "LandedCalls"), 120),
+    "Broker messages without `batch=`": (partial(start_relay, "Landed", "LandedSingle"), 150),
     "Requests with `landed.run`": (partial(start_requests, "with_run"), 96),
     "Requests with `@landed.once`": (partial(start_requests, "with_once"), 96),
     "The same `@task`": (partial(start_jobs, services.DJANGO_BACKEND), 100),
@@ -631,14 +638,21 @@ WORKLOADS: Final[dict[str, tuple[Callable[..., Run], int]]] = {
         lambda bench, **environment: partial(check_out, start_checkouts(bench, **environment)),
         32,
     ),
+    "Checkouts, one at a time": (
+        lambda bench, **environment: partial(
+            check_out_singly, start_checkouts(bench, **environment)
+        ),
+        5,
+    ),
 }
 """What two versions of Landed are compared on: a function that deploys one, and a slice's tasks."""
 
 
 @scenario
 def previous_release(bench: Bench) -> Iterator[Row]:
-    """Jobs, effects, requests, commands, webhooks and checkouts beside the previous release of Landed."""
-    releases = {"Landed": {}, f"Landed {PREVIOUS_VERSION}": bench.check_out(PREVIOUS_COMMIT)}
+    """Each kind of work beside the previous release of Landed, or the commit of --against."""
+    other = bench.check_out(bench.against or PREVIOUS_COMMIT)
+    releases = {"Landed": {}, f"Landed {bench.against or PREVIOUS_VERSION}": other}
     for title, (start, count) in WORKLOADS.items():
         with bench.cleanup:
             sides = {
