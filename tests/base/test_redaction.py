@@ -16,7 +16,7 @@ from landed.db.connections.engines import open_engine
 from landed.log import PostgresProjection
 from landed.log.ids import ClientId
 from landed.log.postgres.dsn import parse_dsn
-from landed.outbox.sinks import HttpSink
+from landed.outbox.http_sink import HttpSink
 
 ADDRESSES = [
     "postgresql+psycopg://me:hunter2@db/x",

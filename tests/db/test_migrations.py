@@ -16,7 +16,7 @@ from sqlalchemy.orm import Session, sessionmaker
 
 from landed import ConfigurationError, Key, Landed
 from landed.aggregates import Store
-from landed.db import migrations
+from landed.db import migrations, startup_checks
 from landed.db.connections.connection import AppContext
 from landed.db.connections.engines import open_engine
 from landed.db.schema.scripts import VERSION
@@ -44,7 +44,7 @@ from landed.db.connections.connection import AppContext
 from landed.db.connections.engines import open_engine
 sys.stdout.write("ready\\n"); sys.stdout.flush()
 sys.stdin.readline()
-migrations.prepare_database(open_engine(sys.argv[1]), AppContext("tests", b"a key"))
+startup_checks.prepare_database(open_engine(sys.argv[1]), AppContext("tests", b"a key"))
 """
 
 
@@ -99,7 +99,7 @@ def test_tables_that_another_user_planted_in_the_search_path_are_never_touched(e
     with engine.begin() as conn:
         for name in planted:
             conn.exec_driver_sql(f"CREATE TABLE public.{name} (only_here text)")
-    migrations.prepare_database(engine, CONTEXT)
+    startup_checks.prepare_database(engine, CONTEXT)
     with engine.begin() as conn:
         work_records.confirmed_effect(CONTEXT.on(conn), "k")
         create_tables(conn)
@@ -112,7 +112,7 @@ def test_tables_that_another_user_planted_in_the_search_path_are_never_touched(e
 
 def test_startup_fails_if_the_database_belongs_to_another_application_name(app_db):
     with pytest.raises(ConfigurationError, match="belongs to the application 'tests'"):
-        migrations.prepare_database(
+        startup_checks.prepare_database(
             app_db.engine, AppContext("renamed", app_db.app_context.digest_key)
         )
 
@@ -121,7 +121,7 @@ def test_startup_fails_if_the_secret_hashing_key_is_not_the_one_the_database_was
     app_db,
 ):
     with pytest.raises(ConfigurationError, match="digest key"):
-        migrations.prepare_database(app_db.engine, AppContext("tests", b"lost and made anew"))
+        startup_checks.prepare_database(app_db.engine, AppContext("tests", b"lost and made anew"))
 
 
 @pytest.mark.parametrize(

@@ -22,7 +22,7 @@ from hypothesis import HealthCheck, example, given, settings
 from hypothesis import strategies as st
 from sqlalchemy import make_url
 
-from landed.db.schema.types import use_main_schema
+from landed.db.schema.namespace import use_main_schema
 from landed.idempotency.records import erase_expired
 from tests.idempotency import body_sites, sites
 from tests.idempotency.body_sites import digest

@@ -18,8 +18,7 @@ from sqlalchemy import create_engine, select, update
 from sqlalchemy.orm import Session, sessionmaker
 
 from landed import ConfigurationError, Landed, ReceivedEvent, StorageError
-from landed.inbox import Message, MessageBatch
-from landed.inbox import reader as reader_module
+from landed.inbox import Message, MessageBatch, reader_loop
 from landed.inbox import receipts as inbox_receipts
 from landed.incidents import broker_status
 from landed.testing import check_broker, settle
@@ -35,7 +34,7 @@ DATABASES = ["postgres"]
 @pytest.fixture(autouse=True)
 def _short_delays(monkeypatch):
     monkeypatch.setattr(broker_status, "LEASE_S", 0.2)
-    monkeypatch.setattr(reader_module, "RETRY_S", 0.01)
+    monkeypatch.setattr(reader_loop, "RETRY_S", 0.01)
 
 
 @dataclass
@@ -121,7 +120,7 @@ async def test_key_none_handles_messages_in_any_order(app_db):
 
 @on_sqlite
 async def test_a_cloudevents_batch_is_stored_in_order_across_transactions(app_db, monkeypatch):
-    monkeypatch.setattr(reader_module, "_CHUNK_RECEIPTS", 2)
+    monkeypatch.setattr(reader_loop, "_CHUNK_RECEIPTS", 2)
     body = b"[%b]" % b",".join(structured(id, key="k").body for id in "abcba")
     broker = Memory(Message(body, {"content-type": "application/cloudevents-batch+json"}))
     async with Warehouse(app_db, broker) as shop:
@@ -209,7 +208,7 @@ async def test_a_broker_batch_is_not_acknowledged_until_the_database_has_stored_
         if len(seen) <= 3:
             raise StorageError("The disk is full.") if len(seen) > 1 else RuntimeError
 
-    monkeypatch.setattr(reader_module, "store_receipts", fail_three_times)
+    monkeypatch.setattr(reader_loop, "store_receipts", fail_three_times)
     shop = Warehouse(app_db, broker)
     async with shop, shop.landed.lifespan():
         await until(shop.notes)
@@ -221,17 +220,17 @@ async def test_a_broker_batch_is_not_acknowledged_until_the_database_has_stored_
 async def test_an_inbox_pauses_reading_while_its_handler_backlog_is_large_unless_it_stops_shrinking(
     app_db, monkeypatch, backlogs, waits
 ):
-    monkeypatch.setattr(reader_module, "BACKLOG_MAX", 2)
-    monkeypatch.setattr(reader_module, "THROTTLE_S", 0.05)
+    monkeypatch.setattr(reader_loop, "BACKLOG_MAX", 2)
+    monkeypatch.setattr(reader_loop, "THROTTLE_S", 0.05)
     broker, seen = Memory(*(structured(id) for id in "abc")), []
-    count, times = reader_module.ReaderLoop._count_backlog, []
+    count, times = reader_loop.ReaderLoop._count_backlog, []
 
     def scripted(self, db):
         seen.append((count(self, db), broker.acknowledged))
         times.append(time.monotonic())
         return backlogs[len(seen) - 1]
 
-    monkeypatch.setattr(reader_module.ReaderLoop, "_count_backlog", scripted)
+    monkeypatch.setattr(reader_loop.ReaderLoop, "_count_backlog", scripted)
     async with Warehouse(app_db, broker) as shop:
         await shop.landed.worker(queues=["inbox"]).run_until_idle()
     assert (seen, broker.acknowledged) == ([(3, 0)] * (waits + 1), 3)
@@ -276,7 +275,7 @@ async def test_an_unreachable_broker_is_an_incident_and_a_metric_until_it_is_bac
 
 @pytest.mark.slow
 async def test_a_backlog_opens_an_incident_only_if_no_worker_gets_any_of_it(app_db, monkeypatch):
-    monkeypatch.setattr(reader_module, "STALL_S", 0.01)
+    monkeypatch.setattr(reader_loop, "STALL_S", 0.01)
     monkeypatch.setattr(broker_status, "LEASE_S", 1.0)
     monkeypatch.setattr(broker_status, "INCIDENT_AFTER_S", 0.0)
     record, reports = broker_status.record, []

@@ -16,7 +16,7 @@ from landed.base.errors import ConfigurationError
 from landed.http.signing_keys import SigningKey
 from landed.inbox.events import RejectedDelivery, Verified
 from landed.inbox.signatures import TOKENS_MAX, HmacScheme, StandardScheme, verify
-from landed.outbox.sinks import HttpSink
+from landed.outbox.http_sink import HttpSink
 
 NOW = 1_767_225_610_000_000
 BODY = bytes.fromhex(

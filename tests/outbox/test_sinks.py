@@ -14,7 +14,7 @@ from landed.http.signing_keys import SigningKey
 from landed.inbox.events import Verified
 from landed.inbox.signatures import StandardScheme, verify
 from landed.outbox import Delivered, NotDelivered, OutgoingMessage
-from landed.outbox.sinks import HttpSink
+from landed.outbox.http_sink import HttpSink
 from tests.outbox.shop import SECRET, publish, publisher, shop, states
 from tests.support.databases import AppDb
 from tests.support.raw_server import serving, status

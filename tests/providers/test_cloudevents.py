@@ -10,7 +10,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from landed.inbox.classification import fingerprint_event
-from landed.inbox.events import BATCH, STRUCTURED, RejectedDelivery, parse_cloudevents
+from landed.inbox.cloudevents import BATCH, STRUCTURED, parse_cloudevents
+from landed.inbox.events import RejectedDelivery
 
 ATTRIBUTES = {"id": "e1", "source": "/shop", "type": "invoice.finalized", "specversion": "1.0"}
 

@@ -19,7 +19,7 @@ from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker, create_asyn
 from sqlalchemy.orm import Session, sessionmaker
 
 from landed import Api, Landed, ReceivedEvent, Result
-from landed.db.schema.types import use_main_schema
+from landed.db.schema.namespace import use_main_schema
 from landed.providers import Stripe
 from tests.support.async_drivers import async_url
 from tests.support.internals import SystemClock, run, tables

@@ -19,8 +19,8 @@ from sqlalchemy import Connection, Engine, FromClause, Select, case, func, selec
 
 from landed.db.connections.connection import AppConnection, AppContext
 from landed.db.connections.engines import close_engine, open_engine
-from landed.db.migrations import prepare_database
 from landed.db.schema.tables import alerts, attempts, incidents, page_groups, tasks
+from landed.db.startup_checks import prepare_database
 from landed.ops.monitoring import invariants
 from landed.ops.triage.listing import IncidentList
 from tests.support import postgres

@@ -27,7 +27,7 @@ from sqlalchemy import (
 from landed.cli.app import run
 from landed.db import migrations
 from landed.db.schema import scripts
-from landed.db.schema.types import schema_on, use_main_schema
+from landed.db.schema.namespace import schema_on, use_main_schema
 from landed.idempotency.tables import TABLES
 from landed.testing import deliver, settle
 from tests.db.frozen.shop import Shop

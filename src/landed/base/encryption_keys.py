@@ -1,4 +1,4 @@
-"""Keys for encrypting payloads and hashing identifiers.
+"""The keys that encrypt stored payloads.
 
 Each stored payload names its key. This allows key rotation, and lets errors name a missing key. A
 process has one set of keys.
@@ -20,8 +20,6 @@ from landed.base.settings import read_setting, unwrap_setting
 if TYPE_CHECKING:
     from cryptography.fernet import Fernet
 
-
-# --- Encryption of payloads at rest, with keys that are not stored in the database.
 
 ENVIRONMENT: Final = "LANDED_ENCRYPTION_KEYS"
 KEY_BYTES: Final = 32
@@ -286,32 +284,3 @@ def read_secret(name: str) -> str:
             raise ConfigurationError(f"{name}_FILE points to an empty file: {path}")
         return secret
     return ""
-
-
-# --- Loading of the key used to hash identifiers.
-
-DIGEST_KEY_VARIABLE: Final = "LANDED_DIGEST_KEY"
-KEY_BYTES_MIN: Final = 16
-
-
-def load_digest_key(key: bytes | None) -> bytes | None:
-    """Return the secret that Landed uses to hash payloads, or ``None`` if none is configured.
-
-    The secret is taken from ``key``, ``LANDED_DIGEST_KEY`` or the file named by
-    ``LANDED_DIGEST_KEY_FILE``, in that order. Without one, Landed uses the secret in its database.
-
-    Raises:
-        ConfigurationError: The secret is shorter than 16 bytes, or its file cannot be read.
-    """
-    if key is not None:
-        return _check_digest_key(key, "digest_key=")
-    text = read_secret(DIGEST_KEY_VARIABLE)
-    return _check_digest_key(text.encode(), DIGEST_KEY_VARIABLE) if text else None
-
-
-def _check_digest_key(key: bytes, where: str) -> bytes:
-    if len(key) < KEY_BYTES_MIN:
-        raise ConfigurationError(
-            f"{where}: the digest key must have at least {KEY_BYTES_MIN} bytes, but has {len(key)}."
-        )
-    return key

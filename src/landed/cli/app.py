@@ -33,8 +33,8 @@ _USAGE_ERROR: Final[Any] = typer.BadParameter.__mro__[2]
 
 COMMANDS: Final = {
     "Run": {
-        "dev": ("worker", "Run your application locally, without accounts or secrets."),
-        "receive": ("worker", "Receive webhooks and store each event once."),
+        "dev": ("dev", "Run your application locally, without accounts or secrets."),
+        "receive": ("receive", "Receive webhooks and store each event once."),
         "worker": ("worker", "Run handlers, jobs and effects."),
         "migrate": ("migrate", "Create or update the tables in a database."),
     },
@@ -44,7 +44,7 @@ COMMANDS: Final = {
         "resume": ("pauses", "End a pause."),
         "cancel": ("cancel", "Cancel the waiting work of a function."),
         "explain": (
-            "doctor",
+            "explain",
             "Show the history of a task, event, request or aggregate.",
         ),
         "backfill": ("replay", "Import saved webhook deliveries from a file."),
@@ -58,7 +58,7 @@ COMMANDS: Final = {
         "admin": ("admin", "Encrypt, audit, remove a handler."),
         "retention": ("admin", "Show the retention period and the size of each table."),
         "doctor": ("doctor", "Check a database and its settings."),
-        "alert-rules": ("worker", "Print the Prometheus alert rules."),
+        "alert-rules": ("alert_rules", "Print the Prometheus alert rules."),
         "version": ("app", "Print the version."),
     },
     "Event log": {

@@ -5,7 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
-from landed.db.connections.engines import allowance_of, pool_limit, sync_engine_of
+from landed.db.connections.driver_calls import sync_engine_of
+from landed.db.connections.engines import allowance_of, pool_limit
 from landed.resources import engine_of
 from landed.worker.worker import count_worker_connections
 

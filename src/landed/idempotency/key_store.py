@@ -23,7 +23,7 @@ from sqlalchemy.ext.asyncio import (
 )
 from sqlalchemy.orm import Session, scoped_session, sessionmaker
 
-from landed.base.encryption_keys import load_digest_key
+from landed.base.digest_key import load_digest_key
 from landed.base.errors import ConfigurationError, StorageError
 from landed.base.fingerprint import digest_parts, keyed_digest
 from landed.base.redaction import prepare_error
@@ -31,14 +31,16 @@ from landed.base.threads import cached_property
 from landed.db.connections import written as writes
 from landed.db.connections.connection import AppConnection
 from landed.db.connections.deadlines import Deadline, deadline_for
-from landed.db.connections.engines import sync_engine_of
+from landed.db.connections.driver_calls import sync_engine_of
 from landed.db.connections.failures import connecting, is_outage, is_retryable
 from landed.db.connections.pools import Priority
 from landed.db.connections.sqlite_journal import explain_lock
-from landed.db.schema.types import schema_on, to_storable
+from landed.db.schema.namespace import schema_on
+from landed.db.schema.types import to_storable
+from landed.db.sessions.deferred import DeferredEnqueue
 from landed.db.sessions.roles import as_login_role, restricted_role
 from landed.db.sessions.scoped import CallRegistry
-from landed.db.sessions.writes import DeferredEnqueue, write_bind, write_connection
+from landed.db.sessions.writes import write_bind, write_connection
 from landed.http.key_header import key_in_path
 from landed.idempotency import anonymous, records
 from landed.idempotency.keys import KeyedRequest, format_caller

@@ -35,7 +35,8 @@ from landed.db.migrations import (
     migrate_within,
     read_version,
 )
-from landed.db.schema.types import PAYLOAD, PAYLOAD_TEXT, SCHEMA, partial_index
+from landed.db.schema.namespace import SCHEMA
+from landed.db.schema.types import PAYLOAD, PAYLOAD_TEXT, partial_index
 
 metadata: Final = MetaData(SCHEMA)
 

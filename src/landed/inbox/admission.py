@@ -17,10 +17,10 @@ from landed.db.connections.connection import AppConnection
 from landed.db.connections.database import Database
 from landed.db.schema.types import is_storable, to_storable
 from landed.inbox.classification import Paths, SourceConfig, fingerprint_scheme_name, is_too_old
+from landed.inbox.cloudevents import TEXT_CHARS_MAX
 from landed.inbox.events import (
     EMPTY,
     QUERY,
-    TEXT_CHARS_MAX,
     DeliveredEvent,
     IdentityRule,
     RejectedDelivery,

@@ -44,24 +44,21 @@ from landed.inbox.classification import (
     SourceConfig,
     is_ignored,
 )
-from landed.inbox.event_models import check_sync_function
-from landed.inbox.events import (
+from landed.inbox.cloudevents import (
     BATCH,
-    EMPTY,
     STRUCTURED,
-    DeliveredEvent,
-    IdentityRule,
-    RejectedDelivery,
-    Verified,
     from_attributes,
     is_json_type,
     media_type_of,
     parse_cloudevents,
 )
+from landed.inbox.event_models import check_sync_function
+from landed.inbox.events import EMPTY, DeliveredEvent, IdentityRule, RejectedDelivery, Verified
 from landed.inbox.new_receipts import NewReceipt, new_receipt
 from landed.inbox.order_keys import OrderBy, value_at
 from landed.inbox.provider import Headers, Provider
-from landed.inbox.reader import TOMBSTONE, Message, Reader, ReaderLoop
+from landed.inbox.reader import TOMBSTONE, Message, Reader
+from landed.inbox.reader_loop import ReaderLoop
 from landed.inbox.registry import routes_of, sources_of
 from landed.inbox.source import Intake, Source
 from landed.incidents.broker_status import inbox_queue

@@ -24,8 +24,8 @@ from landed.inbox.classification import QuarantinedEvent
 from landed.inbox.events import RejectedDelivery
 from landed.inbox.new_receipts import NewReceipt
 from landed.inbox.receipts import ConflictingReceipt, ReceiptResult, StoredReceipt, store_receipts
-from landed.queue.dispatch.loops import Notify, notify_noop
 from landed.queue.dispatch.stalls import RECEIPTS, Progress
+from landed.queue.dispatch.wakeups import Notify, notify_noop
 
 DeliveryOutcome = tuple[ReceiptResult | RejectedDelivery, ...] | RejectedDelivery
 """One result per event, in order, or one rejection of the whole delivery."""

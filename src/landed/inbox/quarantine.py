@@ -10,7 +10,7 @@ from sqlalchemy import Connection, RowMapping, select, update
 
 from landed.base.task_errors import ActionRejectedError
 from landed.db.connections.connection import AppConnection
-from landed.db.connections.engines import call_blocking
+from landed.db.connections.driver_calls import call_blocking
 from landed.db.schema.tables import quarantine, receipts
 from landed.db.schema.types import check_row
 from landed.inbox.classification import (

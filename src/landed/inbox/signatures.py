@@ -19,7 +19,8 @@ from typing import Final, Protocol
 
 from landed.base.errors import ConfigurationError
 from landed.http.signing_keys import SigningKey, check_secret
-from landed.inbox.events import RejectedDelivery, Verified, timestamp_us
+from landed.inbox.cloudevents import timestamp_us
+from landed.inbox.events import RejectedDelivery, Verified
 
 TOKENS_MAX: Final = 16
 """The maximum number of signature tokens that are checked per delivery."""

@@ -32,16 +32,9 @@ from landed.base.task_errors import InvalidOptionError
 from landed.base.tenants import scoped_order_key
 from landed.http.signing_keys import SigningKey
 from landed.incidents.held_calls import HeldCall
+from landed.outbox.http_sink import HttpSink
 from landed.outbox.publisher import PublishingSettings
-from landed.outbox.sinks import (
-    AsyncSink,
-    CustomSink,
-    HttpSink,
-    LogSink,
-    OutgoingMessage,
-    SendResult,
-    Sink,
-)
+from landed.outbox.sinks import AsyncSink, CustomSink, LogSink, OutgoingMessage, SendResult, Sink
 from landed.queue.store import sequences, tasks
 from landed.runtime.functions.batches import ItemCause
 from landed.runtime.functions.options import FunctionLimits, LimitOptions, check_options

@@ -8,14 +8,14 @@ from collections.abc import Sequence
 from typing import Any
 
 from landed.base.times import to_datetime_or_none
-from landed.inbox.events import (
+from landed.inbox.cloudevents import (
     STRUCTURED,
-    RejectedDelivery,
     header_value,
     is_binary,
     is_json_type,
     parse_cloudevents,
 )
+from landed.inbox.events import RejectedDelivery
 from landed.inbox.provider import Headers, ProviderEvent, split_json_array, unparseable
 from landed.providers.standard_webhooks import StandardWebhooks
 

@@ -16,12 +16,12 @@ from landed.base.redaction import prepare_error
 from landed.base.times import to_datetime_or_none
 from landed.inbox.reader import TOMBSTONE, Message, MessageBatch
 from landed.outbox.sinks import CLOUDEVENT, Delivered, NotDelivered, OutgoingMessage, SendResult
+from landed.providers.broker_addresses import BrokerAddress
 from landed.providers.brokers import (
     BATCH_SIZE,
     IDLE_S,
     LAG_EVERY_S,
     REQUEST_S,
-    BrokerAddress,
     BrokerSink,
     close_quietly,
     to_text,

@@ -22,14 +22,8 @@ from landed.base.errors import ConfigurationError
 from landed.base.instrumentation import trace_headers
 from landed.inbox.reader import Message, MessageBatch
 from landed.outbox.sinks import CLOUDEVENT, Delivered, NotDelivered, OutgoingMessage, SendResult
-from landed.providers.brokers import (
-    BATCH_SIZE,
-    IDLE_S,
-    REQUEST_S,
-    BrokerAddress,
-    BrokerSink,
-    close_quietly,
-)
+from landed.providers.broker_addresses import BrokerAddress
+from landed.providers.brokers import BATCH_SIZE, IDLE_S, REQUEST_S, BrokerSink, close_quietly
 
 _RESERVED: Final = ("self", "servers", "allow_reconnect", "max_reconnect_attempts", "error_cb")
 _TOO_LARGE: Final = 10054

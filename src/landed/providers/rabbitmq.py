@@ -21,12 +21,12 @@ from landed.base.errors import ConfigurationError
 from landed.base.instrumentation import trace_headers
 from landed.inbox.reader import Message, MessageBatch
 from landed.outbox.sinks import CLOUDEVENT, Delivered, NotDelivered, OutgoingMessage, SendResult
+from landed.providers.broker_addresses import BrokerAddress
 from landed.providers.brokers import (
     BATCH_SIZE,
     IDLE_S,
     LAG_EVERY_S,
     REQUEST_S,
-    BrokerAddress,
     BrokerSink,
     close_quietly,
     to_text,

@@ -16,7 +16,8 @@ from landed.db.connections.database import Database
 from landed.db.connections.engines import reject_autocommit
 from landed.db.connections.failures import is_postgres
 from landed.db.connections.written import ignoring_writes
-from landed.db.sessions.writes import run_in_sync_session, write_bind, write_connection
+from landed.db.sessions.deferred import run_in_sync_session
+from landed.db.sessions.writes import write_bind, write_connection
 from landed.incidents.held_calls import DescribeCalls
 from landed.runtime.framework import FrameworkAdapter
 from landed.runtime.startup import Startup

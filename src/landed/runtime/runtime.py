@@ -15,31 +15,30 @@ from sqlalchemy.ext.asyncio import AsyncEngine
 
 from landed.base import blocking
 from landed.base.clock import Clock, SystemClock
-from landed.base.encryption_keys import load_digest_key
+from landed.base.digest_key import load_digest_key
 from landed.base.errors import ConfigurationError
 from landed.base.forks import PerProcess, is_loading_in_uwsgi
 from landed.base.instrumentation import EventCallback
 from landed.base.settings import environment_flag
 from landed.base.threads import cached_property, run_coroutine
-from landed.db import migrations
+from landed.db import migrations, startup_checks
 from landed.db.connections.connection import AppContext
 from landed.db.connections.database import Database
+from landed.db.connections.driver_calls import sync_engine_of, use_running_loop
 from landed.db.connections.engines import (
     check_worker_engine,
     close_engine,
     derive_engine,
     pool_limit,
-    sync_engine_of,
-    use_running_loop,
     watch_errors,
 )
 from landed.db.connections.failures import is_postgres
 from landed.db.connections.notifications import Notifier
 from landed.db.connections.pools import read_pool_size
 from landed.db.connections.statement_hooks import watch_writes
-from landed.queue.dispatch.loops import Wakeup
 from landed.queue.dispatch.stalls import Progress
 from landed.queue.dispatch.waiters import Waiters
+from landed.queue.dispatch.wakeups import Wakeup
 from landed.queue.store.counters import ProcessCounters
 from landed.runtime.default_logging import log_event
 from landed.runtime.enqueuing import Enqueuer
@@ -216,7 +215,7 @@ class Runtime:
     @cached_property
     def app_context(self) -> AppContext:
         """The application's name, its clock, and the secret key with which payloads are hashed."""
-        key = load_digest_key(None) or migrations.fetch_digest_key(self.engine)
+        key = load_digest_key(None) or startup_checks.fetch_digest_key(self.engine)
         return AppContext(self.name, key, self.clock)
 
     @property

@@ -13,13 +13,13 @@ from sqlalchemy.orm import Session
 from sqlalchemy.util import await_only
 
 from landed.base.clock import Clock
-from landed.base.encryption_keys import load_digest_key
+from landed.base.digest_key import load_digest_key
 from landed.base.errors import ConfigurationError
 from landed.base.forks import PerProcess, is_loading_in_uwsgi
 from landed.base.instrumentation import EventCallback
 from landed.base.task_errors import InvalidOptionError
 from landed.base.threads import cached_property
-from landed.db import key_values, migrations, saved_clock
+from landed.db import key_values, migrations, saved_clock, startup_checks
 from landed.db.connections.connection import AppConnection, AppContext
 from landed.db.connections.database import Database
 from landed.db.connections.engines import close_engine
@@ -172,7 +172,7 @@ class Startup:
                 migrate(engine)
             else:  # the version is checked before `app_context` reads from the tables
                 run_at_startup(engine, migrations.check_version)
-            migrations.prepare_database(engine, self._runtime.app_context, auto_migrate=False)
+            startup_checks.prepare_database(engine, self._runtime.app_context, auto_migrate=False)
             run_at_startup(engine, partial(self._run_callbacks, self.on_open))
             self.installation_id = run_at_startup(engine, read_installation)
             run_at_startup(
@@ -277,7 +277,7 @@ class Startup:
         migrations.check_version(conn)
         if "app_context" not in vars(self._runtime):
             self._runtime.app_context = self._read_context(conn)
-        migrations.check_database(self._runtime.app_context.on(conn), may_write=False)
+        startup_checks.check_database(self._runtime.app_context.on(conn), may_write=False)
         self._run_callbacks(self.on_open, conn)
 
     def prepare_within(self, conn: Connection, *, is_test: bool) -> None:
@@ -288,7 +288,7 @@ class Startup:
         migrations.check_version(conn)
         self._runtime.registry.freeze()
         self._runtime.app_context = self._read_context(conn)
-        migrations.check_application(self._runtime.app_context.on(conn))
+        startup_checks.check_application(self._runtime.app_context.on(conn))
         self._run_callbacks(self.on_open, conn)
         if not is_test:
             self._run_callbacks(self.on_prepare, conn)

@@ -12,7 +12,8 @@ from uuid import uuid4
 
 from landed.base.durations import parse_wait_s
 from landed.base.times import to_datetime
-from landed.inbox.reader import SILENCE_S, Message, MessageBatch, Reader
+from landed.inbox.reader import Message, MessageBatch, Reader
+from landed.inbox.reader_loop import SILENCE_S
 from landed.outbox.sinks import CustomSink, Delivered, OutgoingMessage, Sink, kind_of
 
 

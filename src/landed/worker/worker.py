@@ -32,7 +32,7 @@ from landed.effects.loops.executor import Executor
 from landed.effects.loops.reconciler import Reconciler
 from landed.effects.loops.recovery import AttemptRecovery
 from landed.effects.registry import effects_of
-from landed.inbox.reader import ReaderLoop
+from landed.inbox.reader_loop import ReaderLoop
 from landed.inbox.tasks import load_events
 from landed.incidents import alerts
 from landed.jobs.cron import Scheduler
@@ -45,17 +45,10 @@ from landed.ops.monitoring.stats import HEARTBEAT_S, Heartbeat, count_attempts
 from landed.ops.triage.paging import create_alert_publisher
 from landed.outbox.publisher import create_publishers
 from landed.queue.dispatch.dispatcher import Dispatcher
-from landed.queue.dispatch.loops import (
-    POLL_S,
-    Grace,
-    Loop,
-    Wakeup,
-    WorkerRun,
-    notify_noop,
-    report_failure,
-)
+from landed.queue.dispatch.loops import POLL_S, Grace, Loop, WorkerRun, report_failure
 from landed.queue.dispatch.queue_runner import QueueRunner
 from landed.queue.dispatch.stalls import Progress
+from landed.queue.dispatch.wakeups import Wakeup, notify_noop
 from landed.queue.store.tasks import HANDLE_QUEUE
 from landed.restores.detection import RestoreWatcher
 from landed.runtime.functions.queues import ALL_QUEUES, DEFAULT_QUEUE, QueueSelection

@@ -6,7 +6,7 @@ import pytest
 from sqlalchemy import NullPool, create_engine, event, text
 
 from landed import ConfigurationError
-from landed.db import migrations
+from landed.db import startup_checks
 from tests.support.databases import on_postgres, on_sqlite
 from tests.support.transactions import transact
 
@@ -21,7 +21,7 @@ def test_a_sqlite_engine_with_an_unsafe_synchronous_pragma_is_rejected(app_db, l
         connection.execute(f"PRAGMA synchronous = {level}")
 
     with pytest.raises(ConfigurationError, match="may lose acknowledged commits"):
-        migrations.prepare_database(engine, app_db.app_context)
+        startup_checks.prepare_database(engine, app_db.app_context)
     engine.dispose()
 
 
@@ -35,9 +35,9 @@ def test_a_postgres_without_fsync_is_rejected(app_db, monkeypatch):
             conn.exec_driver_sql("SELECT pg_reload_conf()")
             _until(conn, "fsync", "off")
             with pytest.raises(ConfigurationError, match=r"fsync=off.*LANDED_ACCEPT_DATA_LOSS=1"):
-                migrations.prepare_database(app_db.open(), app_db.app_context)
+                startup_checks.prepare_database(app_db.open(), app_db.app_context)
             monkeypatch.setenv("LANDED_ACCEPT_DATA_LOSS", "1")
-            migrations.prepare_database(app_db.open(), app_db.app_context)
+            startup_checks.prepare_database(app_db.open(), app_db.app_context)
         finally:
             conn.exec_driver_sql("ALTER SYSTEM RESET fsync")
             conn.exec_driver_sql("SELECT pg_reload_conf()")

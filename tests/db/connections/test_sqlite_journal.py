@@ -15,7 +15,7 @@ from sqlalchemy.orm import Session
 
 from landed import ConfigurationError, Key, KeyProblem, Landed, StorageError
 from landed.cli.app import run
-from landed.db.connections import connection
+from landed.db.connections import sqlite_settings
 from landed.fastapi import install
 
 ORDER = text("INSERT INTO orders DEFAULT VALUES")
@@ -123,7 +123,7 @@ def test_an_application_that_has_only_run_is_warned_at_its_first_call(tmp_path, 
 def test_a_commit_that_a_reader_blocks_fails_with_the_fix_and_releases_its_lock(
     new_shop, monkeypatch, caplog
 ):
-    monkeypatch.setattr(connection, "BUSY_TIMEOUT_MS", 50)
+    monkeypatch.setattr(sqlite_settings, "BUSY_TIMEOUT_MS", 50)
     shop = new_shop("delete")
     assert shop.post("first") == 200
     with closing(sqlite3.connect(shop.path, isolation_level=None)) as report:
@@ -167,7 +167,7 @@ def test_a_persistent_journal_retains_no_data_after_landeds_commit(new_shop):
 def test_once_waits_one_busy_timeout_for_the_uncommitted_write_of_a_dependency(
     new_shop, monkeypatch, caplog, mode, is_async, is_started
 ):
-    monkeypatch.setattr(connection, "BUSY_TIMEOUT_MS", 50)
+    monkeypatch.setattr(sqlite_settings, "BUSY_TIMEOUT_MS", 50)
     shop, statements = new_shop(mode), []
     event.listen(shop.engine, "connect", lambda conn, _: conn.set_trace_callback(statements.append))
 
@@ -190,7 +190,7 @@ def test_once_waits_one_busy_timeout_for_the_uncommitted_write_of_a_dependency(
 
 
 def test_once_waits_for_the_lock_as_long_as_the_application_does(tmp_path, monkeypatch):
-    monkeypatch.setattr(connection, "BUSY_TIMEOUT_MS", 50)
+    monkeypatch.setattr(sqlite_settings, "BUSY_TIMEOUT_MS", 50)
     path = tmp_path / "shop.sqlite"
     engine = create_engine(f"sqlite:///{path}", connect_args={"timeout": 60})
     landed, app, tries = Landed("shop", engine, caller="anonymous"), FastAPI(), []

@@ -23,7 +23,7 @@ from sqlalchemy.orm import Session, sessionmaker
 from landed import Api, Key, Landed, Problem, ReceivedEvent
 from landed.aggregates import Store
 from landed.fastapi import install
-from landed.inbox import reader as reader_module
+from landed.inbox import reader_loop
 from landed.log import (
     AggregateKey,
     Applied,
@@ -216,7 +216,7 @@ async def test_the_worker_sends_nothing_until_the_standby_has_it(postgres_place,
 async def test_a_brokers_message_is_acknowledged_only_when_the_standby_has_it(
     postgres_place, url, driver, monkeypatch
 ):
-    monkeypatch.setattr(reader_module, "RETRY_S", 0.01)
+    monkeypatch.setattr(reader_loop, "RETRY_S", 0.01)
     # Each attempt locks the stored receipt with a new transaction.
     locker = "SELECT xmax::text FROM landed.landed_receipts WHERE source = 'orders'"
     async with running(url, driver) as shop:

@@ -18,7 +18,8 @@ from sqlalchemy.orm import Session
 from landed import ConfigurationError, Landed
 from landed.db.connections.database import Database
 from landed.db.connections.deadlines import current_deadline
-from landed.db.connections.engines import close_engine, derive_engine, sync_engine_of
+from landed.db.connections.driver_calls import sync_engine_of
+from landed.db.connections.engines import close_engine, derive_engine
 from landed.db.sessions.commit_guard import CommitGuard, EarlyCommitError
 from tests.support.async_drivers import async_url
 from tests.support.databases import on_postgres

@@ -8,7 +8,7 @@ import pytest
 
 from landed import Api
 from landed.outbox import OutgoingMessage
-from landed.outbox.sinks import HttpSink
+from landed.outbox.http_sink import HttpSink
 from tests.support.databases import on_sqlite
 from tests.support.fake_api import serve_fake_api
 from tests.support.internals import SystemClock

@@ -7,7 +7,7 @@ import pytest
 from sqlalchemy import event, text
 
 from landed import Api
-from landed.queue.dispatch import loops
+from landed.queue.dispatch import wakeups
 from tests.support.databases import on_postgres
 from tests.support.sample_app import SampleApp
 
@@ -16,8 +16,8 @@ from tests.support.sample_app import SampleApp
 async def test_an_effect_counts_against_the_concurrency_limit_until_its_outcome_is_stored_even_at_shutdown(
     app_db, monkeypatch
 ):
-    monkeypatch.setattr(loops, "GROUP_WAIT_WRITES", 10**9)
-    monkeypatch.setattr(loops, "GROUP_WAIT_MAX_S", 3600)
+    monkeypatch.setattr(wakeups, "GROUP_WAIT_WRITES", 10**9)
+    monkeypatch.setattr(wakeups, "GROUP_WAIT_MAX_S", 3600)
     app, started, responses = SampleApp(app_db), asyncio.Queue(), defaultdict(asyncio.Event)
 
     @app.landed.effect(Api("bank", concurrency=2), key="{order}", on_unknown="incident")

@@ -23,8 +23,8 @@ from landed.effects.rules.contracts import (
     Tombstone,
     check_contract,
     contract_of,
-    idempotency_key,
 )
+from landed.effects.rules.keys import idempotency_key
 
 SAFE = Contract(key=KeySupport(same_key="replays_first_result", retention=7 * 86_400.0))
 FINE = Contract(

@@ -11,8 +11,8 @@ from sqlalchemy import func, inspect, select
 
 from landed.db import migrations
 from landed.db.connections.engines import open_engine
-from landed.db.migrations import prepare_database
-from landed.db.schema.types import PREFIX, SCHEMA
+from landed.db.schema.namespace import PREFIX, SCHEMA
+from landed.db.startup_checks import prepare_database
 from landed.inbox import quarantine as quarantines
 from landed.inbox import receipts
 from landed.inbox.classification import QuarantinedEvent, QuarantineReason

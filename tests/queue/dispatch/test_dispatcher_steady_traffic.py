@@ -14,7 +14,7 @@ from sqlalchemy.orm import Session
 
 from landed import ReceivedEvent
 from landed.providers import Stripe
-from landed.queue.dispatch import dispatcher, loops
+from landed.queue.dispatch import dispatcher, loops, wakeups
 from tests.support.counting_proxy import CountingProxy
 from tests.support.databases import on_postgres
 from tests.support.recording_app import NEVER_S, App
@@ -168,8 +168,8 @@ async def test_a_task_that_another_has_made_due_waits_for_no_timer(
 ):
     if cause == "other session" and not app_db.is_postgres:
         pytest.skip("On SQLite, the task's own transaction holds the write lock.")
-    monkeypatch.setattr(loops.Signal, "wake_later", lambda *_: None)
-    monkeypatch.setattr(loops, "DEBOUNCE_S", NEVER_S)
+    monkeypatch.setattr(wakeups.Signal, "wake_later", lambda *_: None)
+    monkeypatch.setattr(wakeups, "DEBOUNCE_S", NEVER_S)
     monkeypatch.setattr(loops, "_SHORT_TASK_S", NEVER_S)
     app = App(app_db.url, driver)
     stripe = app.landed.webhooks(Stripe(SECRET), order_by="{id}")

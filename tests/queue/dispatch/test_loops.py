@@ -11,7 +11,8 @@ import pytest
 from landed.base.errors import StorageError
 from landed.base.instrumentation import ignore_event
 from landed.queue.dispatch import loops
-from landed.queue.dispatch.loops import DEBOUNCE_S, Grace, Signal, Wakeup, WorkerRun, run_loop
+from landed.queue.dispatch.loops import Grace, WorkerRun, run_loop
+from landed.queue.dispatch.wakeups import DEBOUNCE_S, Signal, Wakeup
 
 pytestmark = pytest.mark.simulated_loop
 

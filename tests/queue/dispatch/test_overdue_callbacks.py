@@ -11,7 +11,7 @@ from sqlalchemy.orm import Session
 
 from landed import Found
 from landed.aggregates import projector
-from landed.inbox import Message, reader
+from landed.inbox import Message, reader_loop
 from landed.outbox import publisher
 from tests.support.memory_broker import Memory, Warehouse, own_id
 from tests.support.purses import Release, move
@@ -114,10 +114,10 @@ async def test_a_hanging_incident_hook_is_contained(app_db, hang, caplog, monkey
 
 
 async def test_a_hanging_decoder_is_contained(app_db, hang, caplog, monkeypatch):
-    monkeypatch.setattr(reader, "DECODE_S", 0.2)
-    monkeypatch.setattr(reader, "RETRY_S", 0.05)
-    fail, failures = reader.ReaderLoop._fail, []
-    monkeypatch.setattr(reader.ReaderLoop, "_fail", lambda *args: failures.append(fail(*args)))
+    monkeypatch.setattr(reader_loop, "DECODE_S", 0.2)
+    monkeypatch.setattr(reader_loop, "RETRY_S", 0.05)
+    fail, failures = reader_loop.ReaderLoop._fail, []
+    monkeypatch.setattr(reader_loop.ReaderLoop, "_fail", lambda *args: failures.append(fail(*args)))
     broker = Memory(Message(b"{}", id="1", type="placed"))
     async with Warehouse(app_db, broker, id=own_id, key=None, decode=lambda _: hang() or {}) as app:
         await assert_contained(

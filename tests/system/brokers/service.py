@@ -19,7 +19,7 @@ from sqlalchemy.orm import Session, sessionmaker
 
 from landed import Landed, ReceivedEvent
 from landed.inbox.broker import Inbox
-from landed.inbox.reader import ReaderLoop
+from landed.inbox.reader_loop import ReaderLoop
 from landed.incidents import broker_status
 
 BOUNDARIES = {

@@ -7,7 +7,7 @@ from contextlib import aclosing, suppress
 import pytest
 
 from landed import ConfigurationError
-from landed.inbox import reader as reader_module
+from landed.inbox import reader_loop
 from landed.incidents import broker_status
 from tests.support.broker_peers import Raw, peer_of
 from tests.system.brokers.recording_service import Service, reader, until
@@ -24,7 +24,7 @@ async def add_nats_consumer(peer, name, **settings):
 
 
 async def test_an_outage_behind_the_decoder_loses_no_message(broker, name, tmp_path, monkeypatch):
-    monkeypatch.setattr(reader_module, "RETRY_S", 0.01)
+    monkeypatch.setattr(reader_loop, "RETRY_S", 0.01)
     failures = iter(range(30))  # a quorum queue allows 20 deliveries
 
     def decode(message):
@@ -95,7 +95,7 @@ async def test_a_nats_consumer_that_would_lose_messages_is_refused_before_the_fi
 
 @pytest.mark.only_on("nats")
 async def test_a_paused_consumers_backlog_opens_an_incident(broker, name, tmp_path, monkeypatch):
-    monkeypatch.setattr(reader_module, "STALL_S", 0.5)
+    monkeypatch.setattr(reader_loop, "STALL_S", 0.5)
     monkeypatch.setattr(broker_status, "LEASE_S", 1.0)
     monkeypatch.setattr(broker_status, "INCIDENT_AFTER_S", 0.5)
     options = {"id": "{n}", "type": "placed", "key": None}

@@ -28,16 +28,11 @@ from landed.base.errors import ConfigurationError, LandedError, Problem, Storage
 from landed.base.task_errors import RetryTransactionError
 from landed.base.threads import running_loop
 from landed.db.connections.advice import INVALID_URL, connection_fix
-from landed.db.connections.connection import (
-    BY_KEY,
-    READ_ONLY,
-    AppConnection,
-    AppContext,
-    limit_commit_wait,
-)
+from landed.db.connections.connection import BY_KEY, READ_ONLY, AppConnection, AppContext
 from landed.db.connections.deadlines import Deadline, server_of
 from landed.db.connections.direct import query_text
-from landed.db.connections.engines import NEEDS_TRANSACTION, allowance_of, run_async, run_sync
+from landed.db.connections.driver_calls import run_async, run_sync
+from landed.db.connections.engines import NEEDS_TRANSACTION, allowance_of
 from landed.db.connections.failures import (
     failure_of,
     is_lock_timeout,
@@ -48,6 +43,7 @@ from landed.db.connections.failures import (
     sqlstate_of,
 )
 from landed.db.connections.pools import Allowance, Priority, create_waiter
+from landed.db.connections.sqlite_settings import limit_commit_wait
 from landed.db.connections.standby import CONFIRMED, confirming_commit
 
 type Work[T] = Callable[[AppConnection], T]

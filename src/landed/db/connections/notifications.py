@@ -22,7 +22,8 @@ from landed.base.forks import OwnedByProcess, detect_fork
 from landed.db.connections.connection import is_behind_pooler
 from landed.db.connections.database import Database
 from landed.db.connections.deadlines import Deadline, server_of
-from landed.db.connections.engines import NEEDS_TRANSACTION, run_sync
+from landed.db.connections.driver_calls import run_sync
+from landed.db.connections.engines import NEEDS_TRANSACTION
 
 _LOG: Final = logging.getLogger("landed")
 CHANNEL: Final = "landed"

@@ -26,13 +26,11 @@ from sqlalchemy import (
     text,
 )
 
+from landed.db.schema.namespace import PREFIX, SCHEMA, metadata, withhold_privileges
 from landed.db.schema.types import (
-    PREFIX,
-    SCHEMA,
     HashedText,
     blob,
     flag,
-    metadata,
     number,
     partial_index,
     payload,
@@ -40,7 +38,6 @@ from landed.db.schema.types import (
     string,
     time,
     uuid,
-    withhold_privileges,
 )
 
 __all__ = [

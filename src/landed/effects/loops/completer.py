@@ -9,7 +9,7 @@ from typing import Any, Final
 
 from landed.db.connections.failures import is_lock_timeout
 from landed.effects.store.attempts import AttemptEnd, FinishedAttempt
-from landed.queue.dispatch.loops import GroupWindow
+from landed.queue.dispatch.wakeups import GroupWindow
 
 GROUP_MAX: Final = 100
 """The most outcomes that one transaction stores. This amortizes the commit and keeps it short."""

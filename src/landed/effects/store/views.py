@@ -29,7 +29,7 @@ from landed.db.key_values import read_installation_id
 from landed.db.schema.tables import effects
 from landed.db.schema.types import PAYLOAD, check_row
 from landed.db.statements import ID, Prepared, sql_literals
-from landed.effects.rules.contracts import idempotency_key, key_after
+from landed.effects.rules.keys import idempotency_key, key_after
 from landed.effects.rules.states import (
     HALTING,
     HELD,

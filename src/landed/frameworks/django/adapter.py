@@ -19,7 +19,7 @@ from landed.base.packages import is_older_than
 from landed.base.threads import running_loop
 from landed.db.connections.connection import AppConnection, AppContext
 from landed.db.connections.database import Database
-from landed.db.connections.engines import start_in_background
+from landed.db.connections.driver_calls import start_in_background
 from landed.db.connections.pools import read_pool_size
 from landed.db.schema.tables import meta
 from landed.frameworks.django.applications import import_urls

@@ -25,7 +25,7 @@ from landed.db.connections.connection import AppConnection
 from landed.db.connections.database import Database
 from landed.db.connections.failures import is_outage
 from landed.db.sessions.scoped_writes import ScopedWritesCheck
-from landed.db.sessions.writes import requiring_commits
+from landed.db.sessions.uncommitted import requiring_commits
 from landed.incidents import store as incidents
 from landed.jobs.execution.atomic_caller import Invocation
 from landed.jobs.execution.run_leases import LEASE_US, LeaseThread

@@ -51,10 +51,10 @@ from landed.jobs.execution.superseding import cancel_superseded, find_superseded
 from landed.jobs.rules.endings import KeyMissing, PartlySaved
 from landed.queue.dispatch.admission import Admission
 from landed.queue.dispatch.leases import Leases
-from landed.queue.dispatch.loops import Notify, notify_noop
 from landed.queue.dispatch.overdue import OverdueThreads
 from landed.queue.dispatch.queue_runner import run_once
 from landed.queue.dispatch.running import RunningItems
+from landed.queue.dispatch.wakeups import Notify, notify_noop
 from landed.queue.store import tasks
 from landed.queue.store.claims import Claim, ClaimRequest, count_lost_worker, excuse_lease
 from landed.runtime.functions.attempt_scope import AttemptScope, FunctionError, log_attempt

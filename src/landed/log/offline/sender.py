@@ -45,8 +45,8 @@ from landed.log.offline.models import (
     Recovered,
     Run,
     SendingFaultError,
-    plan_repair,
 )
+from landed.log.offline.repairs import plan_repair
 from landed.log.offline.store import QueueStore
 
 # --- Classification of write errors for the queue's sender.

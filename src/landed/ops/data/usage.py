@@ -8,7 +8,7 @@ from sqlalchemy import Connection, text
 from sqlalchemy.exc import OperationalError
 
 from landed.db.connections.failures import is_postgres
-from landed.db.schema.types import PREFIX, SCHEMA
+from landed.db.schema.namespace import PREFIX, SCHEMA
 from landed.ops.data.retention import POLICIES
 
 _ON_POSTGRES: Final = text(

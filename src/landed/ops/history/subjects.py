@@ -22,7 +22,7 @@ from landed.db.key_values import read_installation_id
 from landed.db.schema.tables import contracts, effect_causes, finished_tasks
 from landed.db.schema.tables import tasks as task_rows
 from landed.db.schema.types import hash_text
-from landed.effects.rules.contracts import idempotency_key
+from landed.effects.rules.keys import idempotency_key
 from landed.effects.store.records import EFFECT
 from landed.inbox.receipts import RECEIPT
 from landed.ops.history.folding import fold

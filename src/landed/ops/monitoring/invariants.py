@@ -27,7 +27,7 @@ from landed.db.schema.tables import (
     tasks,
 )
 from landed.db.statements import exists_by_index
-from landed.effects.rules.contracts import idempotency_key, key_after
+from landed.effects.rules.keys import idempotency_key, key_after
 from landed.effects.rules.states import TERMINAL, EffectState
 from landed.runtime.functions.arguments import to_comparable
 

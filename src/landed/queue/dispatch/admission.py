@@ -9,9 +9,9 @@ from itertools import takewhile
 from msgspec.structs import replace
 
 from landed.queue.dispatch.leases import Leases
-from landed.queue.dispatch.loops import Notify, notify_noop
 from landed.queue.dispatch.shared_limits import ConcurrencyLimit, ConcurrencyLimits
 from landed.queue.dispatch.tenant_turns import TenantTurns
+from landed.queue.dispatch.wakeups import Notify, notify_noop
 from landed.queue.store.claims import Claim, ClaimRequest
 
 

@@ -21,17 +21,15 @@ from landed.db.connections.database import Database
 from landed.db.statements import Prepared, StatementParts
 from landed.queue.dispatch.feeder import Feeder
 from landed.queue.dispatch.loops import (
-    GROUP_WAIT_MAX_S,
     POSTPONED_CLAIM_S,
     Loop,
     LoopTrigger,
-    Notify,
     WorkerRun,
-    notify_noop,
     report_failure,
     run_loop,
 )
 from landed.queue.dispatch.queue_runner import QueueRunner, claim_due
+from landed.queue.dispatch.wakeups import GROUP_WAIT_MAX_S, Notify, notify_noop
 from landed.queue.store.claims import Claim
 
 _POLLS_PER_CHECK: Final = 2

@@ -8,15 +8,9 @@ from collections import Counter
 from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager, suppress
 
-from landed.queue.dispatch.loops import (
-    DEBOUNCE_S,
-    POSTPONED_CLAIM_S,
-    Notify,
-    Signal,
-    WorkerRun,
-    notify_noop,
-)
+from landed.queue.dispatch.loops import POSTPONED_CLAIM_S, WorkerRun
 from landed.queue.dispatch.queue_runner import QueueRunner, load_and_hold, renewing_leases
+from landed.queue.dispatch.wakeups import DEBOUNCE_S, Notify, Signal, notify_noop
 from landed.queue.store.claims import Claim, ClaimRequest
 
 

@@ -17,7 +17,7 @@ from landed.base.backoff import OUTAGE_S
 from landed.base.threads import on_thread
 from landed.db.connections.engines import is_pool_half_used, pool_limit
 from landed.queue.dispatch.cpu_usage import MEASURE_S, CpuUsage
-from landed.queue.dispatch.loops import Notify, notify_noop
+from landed.queue.dispatch.wakeups import Notify, notify_noop
 
 _Result = asyncio.Future[Any] | Future[Any]
 

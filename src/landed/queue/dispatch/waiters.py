@@ -17,7 +17,7 @@ from contextlib import suppress
 from typing import Final
 
 from landed.base import blocking
-from landed.queue.dispatch.loops import DEBOUNCE_S
+from landed.queue.dispatch.wakeups import DEBOUNCE_S
 
 _POLL_MAX_S: Final = 0.25
 _POLL_SHARE: Final = 0.15

@@ -12,8 +12,8 @@ from sqlalchemy.ext.asyncio import AsyncEngine
 
 from landed.base.errors import ConfigurationError
 from landed.db import key_values
+from landed.db.schema.namespace import schema_on
 from landed.db.schema.tables import INSTALLATION, meta
-from landed.db.schema.types import schema_on
 from landed.db.sessions.roles import as_login_role, restricted_role
 
 FROM_TEST_CLIENT: Final = ContextVar("landed_from_test_client", default=False)

@@ -24,18 +24,11 @@ from landed.base.errors import ConfigurationError
 from landed.base.redaction import log_exception
 from landed.db.connections.written import WRITES
 from landed.db.sessions.commit_guard import CommitGuard, add_guard_listeners
+from landed.db.sessions.deferred import add_deferred_listeners, run_deferred
 from landed.db.sessions.roles import transaction_scoped_settings
 from landed.db.sessions.scoped import CallRegistry
 from landed.db.sessions.scoped_writes import ScopedWritesCheck
-from landed.db.sessions.writes import (
-    COMMITTED,
-    TASK_TX,
-    add_deferred_listeners,
-    is_flushing,
-    run_deferred,
-    write_bind,
-    write_connection,
-)
+from landed.db.sessions.writes import COMMITTED, TASK_TX, is_flushing, write_bind, write_connection
 from landed.runtime.functions.options import FunctionLimits
 from landed.runtime.functions.signatures import FunctionSpec
 from landed.runtime.functions.tenants import Tenants, activate_tenant, activating

@@ -25,7 +25,7 @@ from landed.base.task_errors import KeyEndedError, PayloadMismatchError, Retry, 
 from landed.base.tenants import scoped
 from landed.base.times import to_datetime
 from landed.db.sessions.scoped_writes import ScopedWritesCheck, search_scoped_sessions
-from landed.db.sessions.writes import requiring_commits
+from landed.db.sessions.uncommitted import requiring_commits
 from landed.jobs.definition import Enqueued
 from landed.jobs.execution.failures import TaskSettings
 from landed.jobs.job import Job, JobStatus, reject_another_time, reject_running_job

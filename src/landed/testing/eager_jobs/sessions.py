@@ -18,13 +18,13 @@ from sqlalchemy.util import await_only
 from landed.base.threads import run_coroutine, running_loop
 from landed.db.connections.connection import AppConnection
 from landed.db.connections.pools import in_greenlet
+from landed.db.sessions.deferred import run_in_sync_session
+from landed.db.sessions.uncommitted import UncommittedCalls
 from landed.db.sessions.writes import (
     TASK_TX,
-    UncommittedCalls,
     innermost_transaction,
     is_joined,
     is_within,
-    run_in_sync_session,
     write_bind,
 )
 from landed.runtime.functions.attempt_scope import is_in_attempt
