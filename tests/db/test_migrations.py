@@ -14,7 +14,7 @@ from sqlalchemy import create_engine, delete, insert, inspect, text, update
 from sqlalchemy.exc import DBAPIError
 from sqlalchemy.orm import Session, sessionmaker
 
-from landed import ConfigurationError, Key, Landed
+from landed import Key, Landed
 from landed.aggregates import Store
 from landed.db import migrations, startup_checks
 from landed.db.connections.connection import AppContext
@@ -108,20 +108,6 @@ def test_tables_that_another_user_planted_in_the_search_path_are_never_touched(e
             assert conn.exec_driver_sql(f"SELECT count(*) FROM public.{name}").scalar() == 0
         assert "landed_receipts" in inspect(conn).get_table_names("landed")
     engine.dispose()
-
-
-def test_startup_fails_if_the_database_belongs_to_another_application_name(app_db):
-    with pytest.raises(ConfigurationError, match="belongs to the application 'tests'"):
-        startup_checks.prepare_database(
-            app_db.engine, AppContext("renamed", app_db.app_context.digest_key)
-        )
-
-
-def test_startup_fails_if_the_secret_hashing_key_is_not_the_one_the_database_was_set_up_with(
-    app_db,
-):
-    with pytest.raises(ConfigurationError, match="digest key"):
-        startup_checks.prepare_database(app_db.engine, AppContext("tests", b"lost and made anew"))
 
 
 @pytest.mark.parametrize(

@@ -27,7 +27,7 @@ from tests.support.sample_app import SampleApp, notes
 
 pytestmark = on_sqlite
 
-DISCARDED = r"test_uncommitted_calls_logged.py:\d+ was discarded"
+DISCARDED = r"test_uncommitted.py:\d+ was discarded"
 
 
 def create(app_db: Any, driver: str | None = None) -> tuple[SampleApp, Any]:
