@@ -137,7 +137,7 @@ def in_executor(*call):
     loop = asyncio.get_running_loop()
 
     def call_once_awaited():
-        # This server has no network, so its whole mail could precede the caller's `await`.
+        # This server has no network, so its whole mail could precede the return of run_in_executor.
         asyncio.run_coroutine_threadsafe(asyncio.sleep(0), loop).result()
         call[0](*call[1:])
 
@@ -148,9 +148,21 @@ def gathered(*call):
     return asyncio.gather(in_executor(*call))
 
 
+async def awaited_after_its_end(send, *to):
+    may_send, is_sent = threading.Event(), threading.Event()
+    future = asyncio.get_running_loop().run_in_executor(
+        None, lambda: (may_send.wait(30), send(*to), is_sent.set())
+    )
+    may_send.set()
+    is_sent.wait(30)  # blocks the loop
+    await future
+
+
 @on_sqlite
 @pytest.mark.parametrize("atomic", [True, False])
-@pytest.mark.parametrize("in_thread", [asyncio.to_thread, in_executor, gathered])
+@pytest.mark.parametrize(
+    "in_thread", [asyncio.to_thread, in_executor, gathered, awaited_after_its_end]
+)
 async def test_the_mail_of_a_thread_counts_for_its_own_async_job(app_db, atomic, in_thread):
     app, server, runs = SampleApp(app_db, "sqlite+aiosqlite"), MailServer(), []
 
