@@ -6,13 +6,14 @@ from psycopg.conninfo import conninfo_to_dict
 LIBRARY_APPS = {
     "Landed": ["landed.django"],
     "Celery": [],
-    "django-tasks": ["django_tasks", "django_tasks_db"],
+    "django-tasks": ["django_tasks_db"],
 }
 INSTALLED_APPS = [*LIBRARY_APPS[os.environ["BENCH_LIBRARY"]], __package__]
 SECRET_KEY = "only for the benchmarks"
 DEFAULT_AUTO_FIELD = "django.db.models.BigAutoField"
-TASKS = {"default": {"BACKEND": "django_tasks_db.DatabaseBackend"}}
-if os.environ.get("BENCH_TASK_BACKEND"):
+if "django_tasks_db" in INSTALLED_APPS:
+    TASKS = {"default": {"BACKEND": "django_tasks_db.DatabaseBackend"}}
+elif os.environ.get("BENCH_TASK_BACKEND"):
     options = {
         "landed": f"{__package__}.with_landed.landed",
         "atomic": bool(os.environ.get("BENCH_ATOMIC")),

@@ -1,5 +1,5 @@
 from benchmarks.apps.services.django_shop.models import commit_result
-from django_tasks import task
+from django.tasks import task
 
 
 @task()
