@@ -39,7 +39,7 @@ def empty_url(request, tmp_path):
 
 _START = """
 import sys
-from landed.db import migrations
+from landed.db import startup_checks
 from landed.db.connections.connection import AppContext
 from landed.db.connections.engines import open_engine
 sys.stdout.write("ready\\n"); sys.stdout.flush()
