@@ -1,6 +1,9 @@
 """The migration to version 4: the values that it converts, and the worker that it waits for."""
 
+import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
 from uuid import UUID
 
 import pytest
@@ -53,7 +56,7 @@ class Version3:
             **values,
         )
 
-    def add_worker(self, *, silent_s, has_stopped=0):
+    def add_worker(self, *, silent_s):
         seen_us = time.time_ns() // 1000 - silent_s * 1_000_000
         self.insert(
             "workers",
@@ -64,8 +67,30 @@ class Version3:
             started_at=1,
             seen_at=seen_us,
             queues="[]",
-            has_stopped=has_stopped,
         )
+
+    @contextmanager
+    def running_worker(self):
+        """Send heartbeats during the block, and then record a stop."""
+        self.add_worker(silent_s=0)
+        engine, stopped = create_engine(self.url, poolclass=NullPool), threading.Event()
+
+        def update(change):
+            with engine.begin() as conn:
+                conn.exec_driver_sql(f"UPDATE {self.prefix}workers SET {change}")
+
+        def send_heartbeats():
+            while not stopped.wait(0.1):
+                update(f"seen_at = {time.time_ns() // 1000}")
+            update("has_stopped = true")
+
+        with ThreadPoolExecutor() as pool:
+            sending = pool.submit(send_heartbeats)
+            try:
+                yield
+            finally:
+                stopped.set()
+                sending.result()
 
     def migrate(self):
         assert run(["migrate", "--database", self.url]) == 0
@@ -179,18 +204,19 @@ TOOLS = [
 @pytest.mark.parametrize("tool", TOOLS)
 def test_a_running_worker_stops_the_migration_which_can_then_be_repeated(old, tool, capsys):
     old.add_task(origin=f"cause:{CAUSE}")
-    old.add_worker(silent_s=0)
-    with pytest.raises(Exception, match="A worker of the previous release is running"):
+    message = "A worker of the previous release is running"
+    with old.running_worker(), pytest.raises(Exception, match=message):
         tool(old, capsys)
     assert old.read_version() == 3
     assert old.read("origin", "tasks") == [(f"cause:{CAUSE}",)]
 
-    old.databases.execute(old.url, f"UPDATE {old.prefix}workers SET has_stopped = true;")
     tool(old, capsys)
     assert old.read_version() == 4
 
 
-def test_a_worker_that_was_killed_does_not_stop_the_migration(old):
-    old.add_worker(silent_s=31)
-    old.migrate()
+@pytest.mark.parametrize("tool", TOOLS[:2])
+@pytest.mark.parametrize("silent_s", [28, 31])
+def test_a_worker_that_was_killed_does_not_stop_the_migration(old, tool, silent_s, capsys):
+    old.add_worker(silent_s=silent_s)
+    tool(old, capsys)
     assert old.read_version() == 4
