@@ -4,7 +4,7 @@ import asyncio
 import re
 from collections.abc import Callable
 from contextlib import nullcontext
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from typing import Any
 from urllib.parse import urlencode
 
@@ -21,6 +21,7 @@ from landed.ops.replays.retained import Replay, Selection
 from landed.providers import (
     Adyen,
     CloudEvents,
+    GitHub,
     Paddle,
     Shopify,
     Slack,
@@ -662,3 +663,17 @@ def test_signing_a_test_event_for_a_custom_webhook_says_what_to_do():
     provider = Webhook("acme", verify=lambda *_: True, read=lambda *_: ("1", "paid"))
     with pytest.raises(ConfigurationError, match="post it to /landed/acme"):
         provider.sign("paid", {}, "1")
+
+
+@pytest.mark.parametrize(
+    ("provider", "age", "message"),
+    [
+        (Stripe, 30, "1 hour or more"),
+        (Stripe, timedelta(0), "1 hour or more"),
+        (GitHub, timedelta(days=14), "signs no event time"),
+    ],
+)
+def test_an_invalid_max_event_age_is_rejected_at_registration(provider, age, message):
+    landed = Landed("shop", sessionmaker(create_engine("sqlite://")))
+    with pytest.raises(ConfigurationError, match=message):
+        landed.webhooks(provider(), max_event_age=age)

@@ -18,6 +18,7 @@ from landed.db.connections.database import Database
 from landed.db.schema.types import is_storable, to_storable
 from landed.inbox.classification import Paths, SourceConfig, fingerprint_scheme_name, is_too_old
 from landed.inbox.cloudevents import TEXT_CHARS_MAX
+from landed.inbox.delivery_parts import id_from_bytes
 from landed.inbox.events import (
     EMPTY,
     QUERY,
@@ -27,7 +28,7 @@ from landed.inbox.events import (
     Verified,
 )
 from landed.inbox.new_receipts import NewReceipt, new_receipt
-from landed.inbox.provider import Provider, ProviderEvent, id_from_bytes, unparseable
+from landed.inbox.provider import Provider, ProviderEvent, unparseable
 from landed.inbox.registry import routes_of, sources_of
 from landed.runtime.functions.registry import Registry
 from landed.runtime.transactions.causes import LIVE

@@ -52,11 +52,12 @@ from landed.inbox.cloudevents import (
     media_type_of,
     parse_cloudevents,
 )
+from landed.inbox.delivery_parts import Headers
 from landed.inbox.event_models import check_sync_function
 from landed.inbox.events import EMPTY, DeliveredEvent, IdentityRule, RejectedDelivery, Verified
 from landed.inbox.new_receipts import NewReceipt, new_receipt
 from landed.inbox.order_keys import OrderBy, value_at
-from landed.inbox.provider import Headers, Provider
+from landed.inbox.provider import Provider
 from landed.inbox.reader import TOMBSTONE, Message, Reader
 from landed.inbox.reader_loop import ReaderLoop
 from landed.inbox.registry import routes_of, sources_of

@@ -30,6 +30,7 @@ from landed.queue.store.claims import Claim, lock_held
 from landed.queue.store.last_endings import LastEnding
 from landed.queue.store.states import STATE_OF_STORED, TaskState, derive_state, find_running
 from landed.restores.lineage import read_restores
+from landed.runtime.enqueuing import reject_iterator
 from landed.runtime.functions.arguments import (
     Arguments,
     changed_arguments,
@@ -46,7 +47,6 @@ from landed.runtime.transactions.causes import Cause, Tx
 from landed.runtime.transactions.derived_ids import EnqueuedCall
 from landed.runtime.transactions.replayed_keys import ORIGIN_PREFIX, check_replayed_key
 from landed.runtime.transactions.reused_ids import check_reused_id
-from landed.runtime.transactions.sessions import reject_iterator
 from landed.runtime.transactions.uncommitted_calls import Enqueuers
 
 Calls = Collection[tuple[Any, ...] | dict[str, Any]]

@@ -36,6 +36,7 @@ from landed.outbox.http_sink import HttpSink
 from landed.outbox.publisher import PublishingSettings
 from landed.outbox.sinks import AsyncSink, CustomSink, LogSink, OutgoingMessage, SendResult, Sink
 from landed.queue.store import sequences, tasks
+from landed.runtime.enqueuing import reject_iterator
 from landed.runtime.functions.batches import ItemCause
 from landed.runtime.functions.options import FunctionLimits, LimitOptions, check_options
 from landed.runtime.functions.registry import OutboxDestination, Registry
@@ -43,7 +44,6 @@ from landed.runtime.functions.signatures import calling_module
 from landed.runtime.functions.tenants import resolve_tenant
 from landed.runtime.runtime import Runtime
 from landed.runtime.transactions.causes import LIVE, Tx, with_item_cause
-from landed.runtime.transactions.sessions import reject_iterator
 from landed.runtime.transactions.uncommitted_calls import Enqueuers
 
 Messages = Collection[

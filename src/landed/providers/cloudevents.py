@@ -15,8 +15,9 @@ from landed.inbox.cloudevents import (
     is_json_type,
     parse_cloudevents,
 )
+from landed.inbox.delivery_parts import Headers, split_json_array
 from landed.inbox.events import RejectedDelivery
-from landed.inbox.provider import Headers, ProviderEvent, split_json_array, unparseable
+from landed.inbox.provider import ProviderEvent, unparseable
 from landed.providers.standard_webhooks import StandardWebhooks
 
 

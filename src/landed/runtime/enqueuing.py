@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from functools import partial
 from typing import Any, Protocol
 
@@ -164,3 +164,17 @@ class Enqueuer:
         if session.info.get(self) and not session.in_nested_transaction():
             session.info[self] = False
             self._runtime.notify()
+
+
+def reject_iterator(call: str, items: object) -> None:
+    """Raise ``TypeError`` if ``later_many`` or ``publish_many`` gets an iterator, which may run a generator.
+
+    They store nothing until they have read every item. An item that is yielded inside a savepoint or
+    before a commit would look like a part of that transaction, and would not be one.
+    """
+    if isinstance(items, Iterator):
+        raise TypeError(
+            f"{call} takes a list, not a generator or another iterator, because it stores all items "
+            "together at the end. If your loop commits or uses savepoints, enqueue each item "
+            "inside it. Otherwise pass a list."
+        )

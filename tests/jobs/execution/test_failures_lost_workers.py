@@ -5,9 +5,12 @@ from __future__ import annotations
 import asyncio
 
 import pytest
-from sqlalchemy import select
+from sqlalchemy import select, text, update
+from sqlalchemy.orm import Session
 
 from landed.db.schema.tables import incidents, tasks
+from tests.support.databases import on_sqlite
+from tests.support.effect_shop import EffectShop
 from tests.support.virtual_time import Fleet
 
 pytestmark = pytest.mark.slow_after_first
@@ -133,3 +136,22 @@ def test_a_task_is_parked_after_as_many_lost_workers_as_it_has_attempts(simulate
         assert (fleet.steps, (await fleet.status("limited", 1)).state) == ({}, "parked")
 
     simulate(scenario, retries=4)
+
+
+@pytest.mark.slow
+@on_sqlite
+@pytest.mark.parametrize(("retries", "crashes", "runs"), [(0, 2, 1), (2, 3, 0), (3, 3, 1)])
+async def test_a_task_that_kills_its_worker_stops_after_its_retries(app_db, retries, crashes, runs):
+    shop, calls = EffectShop(app_db), []
+
+    @shop.landed.job(retries=retries)
+    def resize(db: Session, image: int):
+        calls.append(image)
+
+    async with shop:
+        shop.enqueue(resize, 7)
+        with app_db.engine.begin() as conn:  # the state that killed workers leave
+            conn.execute(update(tasks).values(expired_leases=crashes))
+            conn.execute(text("UPDATE landed_tasks SET attempts = :n"), {"n": crashes - 1})
+        await shop.work()
+        assert (len(calls), len(app_db.incidents())) == (runs, 1 - runs)

@@ -11,11 +11,8 @@ from pathlib import Path
 
 import httpx
 import pytest
-from sqlalchemy import create_engine, select
-from sqlalchemy.orm import sessionmaker
+from sqlalchemy import select
 
-from landed import ConfigurationError, Landed
-from landed.providers import GitHub, Stripe
 from landed.testing import FaultyApi
 from tests.support.billing_fixtures import SQLITE_FIRST, bank, bus
 from tests.support.databases import AppDb
@@ -205,17 +202,3 @@ async def test_an_event_redelivered_after_max_event_age_is_rejected_and_not_char
         await service.work()
         assert (bank.effects, service.count(bills)) == (1, 1)
         service.check()
-
-
-@pytest.mark.parametrize(
-    ("provider", "age", "message"),
-    [
-        (Stripe, 30, "1 hour or more"),
-        (Stripe, timedelta(0), "1 hour or more"),
-        (GitHub, MAX_EVENT_AGE, "signs no event time"),
-    ],
-)
-def test_an_invalid_max_event_age_is_rejected_at_registration(provider, age, message):
-    landed = Landed("shop", sessionmaker(create_engine("sqlite://")))
-    with pytest.raises(ConfigurationError, match=message):
-        landed.webhooks(provider(), max_event_age=age)

@@ -1,4 +1,4 @@
-"""The pool's logins: TLS, API keys and key pairs."""
+"""The Celeriant client's logins: TLS, API keys and key pairs."""
 
 import base64
 import ssl

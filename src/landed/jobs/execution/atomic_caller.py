@@ -32,9 +32,9 @@ from uuid import UUID
 
 from msgspec import json
 from msgspec.structs import replace
-from sqlalchemy import Connection, delete, false, text
+from sqlalchemy import Connection, text
 from sqlalchemy.exc import DBAPIError, SQLAlchemyError
-from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker
+from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
 from sqlalchemy.util import await_only, greenlet_spawn
 
@@ -49,7 +49,6 @@ from landed.db.connections.direct import query_text
 from landed.db.connections.failures import as_retry, failure_of, is_outage, is_postgres
 from landed.db.connections.pools import in_greenlet
 from landed.db.connections.statement_hooks import checking
-from landed.db.schema.tables import tasks as task_rows
 from landed.incidents import store as incidents
 from landed.jobs.execution.loaded_task import LoadedTask, TaskCall, merge_calls
 from landed.jobs.execution.slot_threads import SlotThreads, ThreadCall
@@ -368,50 +367,6 @@ def _return_connection(outer: OuterTransaction, spares: SpareConnections | None)
             spares.make_room_for(outer.conn)
     finally:
         outer.end()
-
-
-async def run_discarded(
-    sessions: async_sessionmaker[AsyncSession],
-    resources: ThreadResources,
-    work: Callable[[Connection, Callable[[Any, Tx, Any], None]], None],
-) -> None:
-    """Run ``work`` in a transaction that is always rolled back, for a dry run of async handlers.
-
-    ``work`` is synchronous. It gets the connection, and a function ``(function, tx, argument)`` that
-    runs an async handler on that connection.
-    """
-    session = sessions()
-    outer: OuterTransaction | None = None
-
-    def start(sync_session: Session) -> None:
-        nonlocal outer
-        outer = OuterTransaction(sync_session)
-        conn = outer.conn
-        # Python's SQLite driver begins a transaction only at the first write. Without this empty
-        # write, releasing a savepoint would commit.
-        conn.execute(delete(task_rows).where(false()))
-
-        def call(function: AsyncFunction, tx: Tx, argument: Any) -> None:
-            function_session = function.sessions()
-            try:
-                running = greenlet_spawn(function, function_session, tx, argument)
-                await_only(resources.run(function.function.name, running))
-            finally:
-                function_session.sync_session.close()
-
-        work(conn, call)
-
-    async def close() -> None:
-        try:
-            await session.close()
-        finally:
-            if outer is not None:
-                await greenlet_spawn(outer.end)
-
-    try:
-        await session.run_sync(start)
-    finally:
-        await asyncio.shield(asyncio.ensure_future(close()))
 
 
 # --- Landed's statements in a function's transaction

@@ -10,7 +10,7 @@ import copy
 import functools
 import inspect
 import logging
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from contextlib import AbstractContextManager, ExitStack, nullcontext
 from dataclasses import dataclass
 from typing import Any, Final, cast
@@ -35,20 +35,6 @@ from landed.runtime.functions.tenants import Tenants, activate_tenant, activatin
 from landed.runtime.transactions.causes import Tx, in_managed_transaction
 
 _LOGGER: Final = logging.getLogger("landed")
-
-
-def reject_iterator(call: str, items: object) -> None:
-    """Raise ``TypeError`` if ``later_many`` or ``publish_many`` gets an iterator, which may run a generator.
-
-    They store nothing until they have read every item. An item that is yielded inside a savepoint or
-    before a commit would look like a part of that transaction, and would not be one.
-    """
-    if isinstance(items, Iterator):
-        raise TypeError(
-            f"{call} takes a list, not a generator or another iterator, because it stores all items "
-            "together at the end. If your loop commits or uses savepoints, enqueue each item "
-            "inside it. Otherwise pass a list."
-        )
 
 
 Sessions = sessionmaker[Session] | async_sessionmaker[AsyncSession]
