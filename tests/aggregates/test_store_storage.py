@@ -70,6 +70,17 @@ async def test_a_lifespan_nests_in_one_on_another_event_loop_unless_that_is_bloc
         assert await asyncio.to_thread(asyncio.run, view()) == 20
 
 
+@pytest.mark.parametrize("form", ["{}", "file:{}?uri=true", "file://{}?mode=rwc&uri=true"])
+async def test_a_database_file_with_memory_in_its_path_gets_a_log_file_beside_it(tmp_path, form):
+    (folder := tmp_path / "10:00" / "memory-game").mkdir(parents=True)
+    engine = create_engine("sqlite:///" + form.format(folder / "shop.db"))
+    for cents in 5, 10:
+        async with started(None, database=engine) as shop:
+            assert await change(shop, issue, 5) == cents
+    assert (folder / "shop.db-log").exists()
+    engine.dispose()
+
+
 def test_each_harness_starts_with_an_empty_memory_log_and_unused_keys(tmp_path):
     engine = create_engine(wal_url(tmp_path / "shop.db"))
     shop = CardShop("memory:", database=sessionmaker(engine))
