@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import random
+import re
 from collections import Counter
 from collections.abc import AsyncIterator
 from concurrent.futures import ThreadPoolExecutor
@@ -27,7 +28,6 @@ from landed import (
     OutcomePendingError,
     PayloadMismatchError,
 )
-from landed.db import migrations
 from landed.db.schema import scripts
 from landed.effects.rules.states import Success
 from landed.effects.rules.transitions import OrderPolicy
@@ -53,12 +53,13 @@ pytestmark = pytest.mark.slow
 
 
 def test_every_table_has_a_retention_policy():
-    defined = [
-        *tables.metadata.tables.values(),
-        *key_tables.metadata.tables.values(),
-        migrations.applied_versions,
+    statements = [
+        statement
+        for version in range(1, scripts.VERSION + 1)
+        for statement in scripts.read_changes("postgresql", "application", version)
     ]
-    assert {table.name.removeprefix("landed_") for table in defined} <= set(retention.POLICIES)
+    created = re.findall(r"CREATE TABLE [A-Z ]*landed\.landed_(\w+)", "\n".join(statements))
+    assert set(created) == set(retention.POLICIES)
 
 
 # --- A generated history, compared with a model and with the provider's records
