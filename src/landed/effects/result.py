@@ -43,7 +43,7 @@ class Result:
 
 
 class ResultWithoutValue(Result):
-    """The result of an effect whose value is not stored. No stand-in can be mistaken for it."""
+    """The result of an effect whose value is not stored. Reading ``value`` raises."""
 
     def __init__(self, problem: str, **others: Any) -> None:
         for name, value in {"_problem": problem, **others}.items():

@@ -1,6 +1,6 @@
 """The stored state of each projection: its cursor, the versions that it has applied, and its lag.
 
-``aggregates/projections.py`` applies the events. This module does not depend on the log, so that
+``aggregates/projector.py`` applies the events. This module does not depend on the log, so that
 metrics and incidents can use it.
 """
 

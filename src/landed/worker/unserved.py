@@ -56,8 +56,8 @@ def check(
 ) -> set[str]:
     """Open and close the incidents of ``functions``, and return the names of those that lack a worker.
 
-    Only those that are already ``suspects`` get an incident. After an outage of the database, the first
-    check may precede the next heartbeat of their worker.
+    Only ``suspects``, which the previous call has returned, get an incident. After an outage of the database,
+    the first check may precede the next heartbeat of their worker.
     """
     served = served_functions(db, within_us=WAIT_US)
     pauses = read_pauses(db.conn).keys()

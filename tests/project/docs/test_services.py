@@ -1,4 +1,4 @@
-"""The example for SQS and the guide to Sentry, with the real SDKs against local servers."""
+"""The example for SQS and the recipes for Sentry and structlog, with the real SDKs against local servers."""
 
 import asyncio
 import json

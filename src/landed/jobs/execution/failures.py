@@ -15,6 +15,7 @@ from uuid import UUID
 from msgspec.structs import replace
 from sqlalchemy import select
 
+from landed.base.backoff import BACKOFF_MAX_S
 from landed.base.errors import StorageError
 from landed.base.instrumentation import EventCallback
 from landed.base.redaction import prepare_error
@@ -61,7 +62,7 @@ class TaskSettings:
     takeover_s: float = LEASE_S
     """The length of a lease."""
     backoff_us: int = 1_000_000
-    backoff_max_us: int = 600_000_000
+    backoff_max_us: int = int(BACKOFF_MAX_S * 1_000_000)
 
     def timeout_of(self, registration: Registration) -> float:
         """Return a function's timeout in seconds."""

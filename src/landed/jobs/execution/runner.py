@@ -243,8 +243,8 @@ class TaskRunner:
     async def run_task(self, task: LoadedTask) -> None:
         """Run one loaded task, from the line for a slot to its commit or its stored failure."""
         with self._slots.join(task.registration, partial(self._can_start, task)) as turn:
-            # 1. Wait for a slot. A task that allows a hand-over waits in step 3 instead, so that a thread
-            #    can start it without the event loop.
+            # 1. Wait for a slot. A task that allows a hand-over waits in step 3 instead
+            #    (`AtomicCaller._run_on_thread`), so that a thread can start it without the event loop.
             if not self._allows_hand_over(task) and not await turn.granted:
                 await self.leases.release([task.claim])
                 return

@@ -2,8 +2,7 @@
 
 A thread that has committed a task hands its slot over to the next task in line, and runs that too. This saves
 two visits to the event loop for each task. It needs PostgreSQL, and a next task that is an atomic ``def`` of
-the same tenant. A backlog of such jobs runs 1.07 (1.04 to 1.08) times as fast with it:
-``python -m benchmarks.fast_paths hand_over``. Deleting it entirely cost Django's jobs over a tenth of their rate.
+the same tenant. ``python -m benchmarks.fast_paths hand_over`` measures the gain.
 
 **The rule for threads:** a slot's thread changes its current call, and otherwise only what a lock guards,
 which is the line of ``Slots`` (through ``hand_over``) and the two lists of ``SlotThreads``. It also reads

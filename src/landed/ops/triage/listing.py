@@ -1,4 +1,7 @@
-"""The list of open incidents. Rows that share a cause form one incident."""
+"""The list of open incidents. Rows that share a cause form one incident.
+
+Work that is being retried or looked up is listed from its first failure, but does not count as an incident.
+"""
 
 from __future__ import annotations
 
@@ -51,10 +54,6 @@ from landed.queue.store.tasks import TASK, all_tasks
 
 _DAY_US: Final = 86_400_000_000
 
-
-# --- Work that is being retried or looked up
-#
-# It is listed from its first failure, but does not count as an incident.
 
 PAGE_SIZE: Final = 50
 
