@@ -6,6 +6,7 @@ import sys
 
 import pytest
 
+from landed.db.schema.scripts import OLDEST_VERSION, VERSION
 from tests.support.database_tools import databases  # noqa: F401
 from tests.support.django_migrations import build_django_script
 from tests.system.upgrade.deployment import NEW
@@ -18,14 +19,13 @@ from alembic.migration import MigrationContext
 from alembic.operations import Operations
 from sqlalchemy import create_engine, inspect
 from landed.alembic import upgrade
-from landed.db.schema.scripts import VERSION
 with create_engine({url!r}).begin() as conn, Operations.context(MigrationContext.configure(conn)):
     upgrade(version=1, role={role!r})
     if conn.dialect.name == "postgresql" and not inspect(conn).has_table("landed_log", "landed"):
         upgrade(version=1, role={role!r}, tables="log")
     upgrade(version=2)
     upgrade(version=3)
-    for version in range(4, VERSION + 1):
+    for version in range(4, {newest} + 1):
         upgrade(version=version, role={role!r})
 """
 
@@ -40,7 +40,8 @@ def by_command(release, url, role):
 
 
 def by_alembic(release, url, role):
-    run(release, "-c", _ALEMBIC.format(url=url, role=role))
+    newest = VERSION if release == NEW else OLDEST_VERSION
+    run(release, "-c", _ALEMBIC.format(url=url, role=role, newest=newest))
 
 
 def by_django(release, url, role):
