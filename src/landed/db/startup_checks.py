@@ -9,9 +9,10 @@ from sqlalchemy import Engine
 from landed.base.errors import ConfigurationError
 from landed.base.settings import environment_flag
 from landed.db import key_values
-from landed.db.connections.connection import AppConnection, AppContext, check_durability
+from landed.db.connections.connection import AppConnection, AppContext
 from landed.db.connections.failures import is_postgres
 from landed.db.connections.hazards import check_hazards
+from landed.db.connections.safeguards import check_durability
 from landed.db.migrations import check_version, migrate, run_at_startup
 from landed.db.schema.encoding import read_encoding
 

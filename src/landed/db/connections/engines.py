@@ -44,11 +44,7 @@ from landed.base.forks import detect_fork
 from landed.base.redaction import redacted
 from landed.base.task_errors import NotInTransactionError
 from landed.db.connections.advice import INVALID_URL
-from landed.db.connections.connection import (
-    discard_read_only_connections,
-    is_behind_pooler,
-    roll_back_failed_commits,
-)
+from landed.db.connections.connection import is_behind_pooler
 from landed.db.connections.deadlines import connect_in_time, server_of
 from landed.db.connections.driver_calls import (
     LoopEngine,
@@ -68,6 +64,7 @@ from landed.db.connections.pools import (
     replace_if_closed,
     replace_if_closed_in_task,
 )
+from landed.db.connections.safeguards import discard_read_only_connections, roll_back_failed_commits
 from landed.db.connections.sqlite_driver import CancellableConnection
 from landed.db.connections.sqlite_settings import BUSY_TIMEOUT_MS, configure_sqlite
 from landed.db.connections.statement_hooks import prepare_checks, watch_failures, watch_writes

@@ -10,8 +10,9 @@ from typing import Any, Final
 from sqlalchemy import Connection, Engine, event
 from sqlalchemy.pool import ConnectionPoolEntry
 
-from landed.db.connections.connection import READ_ONLY, roll_back_failed_commits
+from landed.db.connections.connection import READ_ONLY
 from landed.db.connections.deadlines import server_of
+from landed.db.connections.safeguards import roll_back_failed_commits
 from landed.db.connections.sqlite_driver import CancellableConnection
 
 BUSY_TIMEOUT_MS: Final = 5_000

@@ -17,9 +17,10 @@ from msgspec.structs import replace
 from sqlalchemy import text
 
 from landed.base.errors import ConfigurationError, StorageDamagedError
-from landed.db.connections.connection import AppConnection, require_durable_commit
+from landed.db.connections.connection import AppConnection
 from landed.db.connections.database import Database
 from landed.db.connections.engines import close_engine
+from landed.db.connections.safeguards import require_durable_commit
 from landed.log.ids import AggregateKey
 from landed.log.limits import MIB
 from landed.log.model import FeedKind
