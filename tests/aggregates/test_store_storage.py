@@ -70,14 +70,27 @@ async def test_a_lifespan_nests_in_one_on_another_event_loop_unless_that_is_bloc
         assert await asyncio.to_thread(asyncio.run, view()) == 20
 
 
-@pytest.mark.parametrize("form", ["{}", "file:{}?uri=true", "file://{}?mode=rwc&uri=true"])
-async def test_a_database_file_with_memory_in_its_path_gets_a_log_file_beside_it(tmp_path, form):
+@pytest.mark.parametrize(
+    "form", ["{}/shop.db", "file://{}/shop.db?mode=rwc&uri=true", "file:./shop.db?uri=true"]
+)
+async def test_a_database_file_gets_a_log_file_beside_it(tmp_path, monkeypatch, form):
     (folder := tmp_path / "10:00" / "memory-game").mkdir(parents=True)
-    engine = create_engine("sqlite:///" + form.format(folder / "shop.db"))
+    monkeypatch.chdir(folder)
+    engine = create_engine("sqlite:///" + form.format(folder))
     for cents in 5, 10:
         async with started(None, database=engine) as shop:
             assert await change(shop, issue, 5) == cents
     assert (folder / "shop.db-log").exists()
+    engine.dispose()
+
+
+async def test_a_log_with_the_scheme_of_its_database_in_its_name_is_found(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    async with started("sqlite:///file%3Ashop.db-log") as shop:
+        await change(shop, issue, 5)
+    engine = create_engine("sqlite:///file:shop.db?uri=true")
+    async with started(None, database=engine) as shop:
+        assert await change(shop, issue, 5) == 10
     engine.dispose()
 
 
