@@ -1,7 +1,6 @@
 """Stores concurrent deliveries in one transaction.
 
-Concurrent requests share one transaction. One group is committed while the next one
-forms. No request is acknowledged before its group has committed.
+One group is committed while the next one forms. No request is acknowledged before its group has committed.
 """
 
 from __future__ import annotations

@@ -9,8 +9,6 @@ from sqlalchemy import Engine, NullPool, QueuePool, event
 from landed.base.errors import ConfigurationError
 from landed.base.forks import OwnedByProcess, keep_open
 
-# --- Engines in forked processes
-
 
 def forbid_use_after_fork(engine: Engine) -> None:
     """Prevent a forked child from using a SQLite engine that had an open connection in the parent.
