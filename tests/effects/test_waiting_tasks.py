@@ -7,7 +7,7 @@ import httpx
 import pytest
 from sqlalchemy import select
 
-from landed import OutcomePendingError, ReceivedEvent
+from landed import KeyProblem, OutcomePendingError, ReceivedEvent, Rejected
 from tests.support.databases import on_sqlite
 from tests.support.internals import effects as effect_rows
 from tests.support.sample_app import SampleApp
@@ -51,6 +51,28 @@ async def test_the_retry_of_a_task_creates_no_second_effect(
         errors = [incident["error"]["text"] for incident in await app.incidents()]
         assert (len(runs), len(app_db.rows(select(effect_rows)))) == (2, effects)
     assert ["stopped waiting" in error for error in errors] == [True] * is_held
+
+
+@on_sqlite
+@pytest.mark.parametrize("problem", [KeyProblem, Rejected])
+async def test_another_error_with_the_code_of_a_wait_does_not_hold_the_retry(app_db, problem):
+    app, ids = SampleApp(app_db), count(1)
+
+    @app.landed.effect(app.api, key="{order}", on_unknown="retry")
+    def charge(api, order: int):
+        return api.post("/charges")
+
+    @app.landed.job(atomic=False)
+    def bill() -> None:
+        with app.sessions.begin() as db:
+            charge.options(after=60).later(db, order := next(ids))
+        if order == 1:
+            raise problem("outcome_pending", retryable=True)
+
+    async with app:
+        app.enqueue(bill)
+        await app.retry(3)
+        assert (len(app_db.rows(select(effect_rows))), await app.incidents()) == (2, [])
 
 
 @on_sqlite
