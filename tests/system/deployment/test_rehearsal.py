@@ -5,6 +5,8 @@ The clients' acknowledgements and the providers' records decide whether work was
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 import psycopg
 import pytest
 from psycopg.errors import InsufficientPrivilege
@@ -45,11 +47,17 @@ def test_a_deploy_failover_and_restore_lose_no_acknowledged_work_and_repeat_no_e
     request.node.user_properties.append(("summary", summary))
 
 
-def test_restoring_a_backup_without_running_the_restore_command_repeats_an_effect(machine):
+def test_a_restored_backup_repeats_no_effect_without_the_restore_command(machine):
+    shop = Rehearsal(machine, FASTAPI)
+    shop.start()
+    restore_base_backup(shop, options=None)
+
+
+def test_a_restored_backup_repeats_an_effect_if_an_operator_declares_that_nothing_was_lost(machine):
     shop = Rehearsal(machine, FASTAPI)
     shop.start()
     with pytest.raises(AssertionError, match=r"executed twice|receipts of other orders"):
-        restore_base_backup(shop, runs_command=False)
+        restore_base_backup(shop, options=["--nothing-lost"])
 
     def has_duplicate() -> bool:
         return max(shop.post.executions().values()) > 1
@@ -133,12 +141,12 @@ def lose_database(shop: Rehearsal, back_up):
     return kept, backup
 
 
-def restore_base_backup(shop: Rehearsal, *, runs_command: bool = True) -> None:
-    """Restore a physical backup, which Landed cannot detect because all processes were restarted."""
+def restore_base_backup(shop: Rehearsal, *, options: Sequence[str] | None = ()) -> None:
+    """Restore a physical backup, and run ``landed restore`` unless ``options`` is None. No process survives."""
     kept, backup = lose_database(shop, lambda: shop.database.copy("backup"))
     shop.switch_to(backup.start())
-    if runs_command:
-        shop.landed("restore", "--reason", "rehearsal", "--yes")
+    if options is not None:
+        shop.landed("restore", *options, "--reason", "rehearsal", "--yes")
     shop.may_be_lost = shop.clients.acknowledged() - kept
     shop.web, shop.worker = shop.start_web(), shop.start_worker()
     shop.wait_for_requests()  # these orders reuse the ids of lost ones
