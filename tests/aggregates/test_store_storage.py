@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 
 import pytest
-from sqlalchemy import create_engine, make_url
+from sqlalchemy import StaticPool, create_engine, make_url
 from sqlalchemy.orm import sessionmaker
 
 from landed import ConfigurationError, Key, KeyProblem, Problem, Rejected
@@ -74,7 +74,7 @@ async def test_a_lifespan_nests_in_one_on_another_event_loop_unless_that_is_bloc
     "form", ["{}/shop.db", "file://{}/shop.db?mode=rwc&uri=true", "file:./shop.db?uri=true"]
 )
 async def test_a_database_file_gets_a_log_file_beside_it(tmp_path, monkeypatch, form):
-    (folder := tmp_path / "10:00" / "memory-game").mkdir(parents=True)
+    (folder := tmp_path / "10:00" / "a:memory:game" / "mode=memory").mkdir(parents=True)
     monkeypatch.chdir(folder)
     engine = create_engine("sqlite:///" + form.format(folder))
     for cents in 5, 10:
@@ -84,11 +84,26 @@ async def test_a_database_file_gets_a_log_file_beside_it(tmp_path, monkeypatch, 
     engine.dispose()
 
 
-async def test_a_log_with_the_scheme_of_its_database_in_its_name_is_found(tmp_path, monkeypatch):
+@pytest.mark.parametrize(
+    "name", ["", ":memory:", "file::memory:?uri=true", "file:shop?mode=memory&uri=true"]
+)
+async def test_a_database_in_memory_gets_no_log_file(tmp_path, monkeypatch, name):
+    monkeypatch.chdir(tmp_path)
+    engine = create_engine(f"sqlite:///{name}", poolclass=StaticPool)
+    async with started(None, database=engine) as shop:
+        assert await change(shop, issue, 5) == 5
+    assert list(tmp_path.iterdir()) == []
+    engine.dispose()
+
+
+@pytest.mark.parametrize("mode", ["rwc", "memory"])
+async def test_a_log_with_the_scheme_of_its_database_in_its_name_is_found(
+    tmp_path, monkeypatch, mode
+):
     monkeypatch.chdir(tmp_path)
     async with started("sqlite:///file%3Ashop.db-log") as shop:
         await change(shop, issue, 5)
-    engine = create_engine("sqlite:///file:shop.db?uri=true")
+    engine = create_engine(f"sqlite:///file:shop.db?mode={mode}&uri=true", poolclass=StaticPool)
     async with started(None, database=engine) as shop:
         assert await change(shop, issue, 5) == 10
     engine.dispose()
