@@ -112,39 +112,40 @@ def read_lower_bounds() -> dict[str, Version]:
     return bounds
 
 
-def pin_dependencies(executable: Path, *, is_lowest: bool) -> str:
-    """Return requirements that pin each dependency to its lowest or newest version that has a wheel.
+def install_dependencies(executable: Path, *, is_lowest: bool) -> list[str]:
+    """Install the lowest or newest version of each dependency that has a wheel, and return their pins.
 
     They are resolved without the test tools, whose own requirements would raise or cap them unnoticed.
+    One command resolves and installs them, because a mirror may list a new release in one response and
+    not yet in the next.
     """
-    resolved = run_uv(
-        *("pip", "compile", "pyproject.toml", "--extra", "all", "--python", executable),
+    run_uv(
+        *("pip", "install", "--python", executable, "--only-binary", ":all:"),
+        *("--requirements", "pyproject.toml", "--extra", "all"),
         *(("--resolution", "lowest-direct") if is_lowest else ("--upgrade",)),
-        *("--only-binary", ":all:", "--no-header", "--no-annotate", "--no-strip-extras"),
     )
-    pins = {Requirement(line).name: line for line in resolved.splitlines()}
-    versions = {name: line.partition("==")[2] for name, line in pins.items()}
+    frozen = run_uv("pip", "freeze", "--python", executable).split()
+    versions = dict(pin.split("==") for pin in frozen)
     bounds = read_lower_bounds()
     untested = [name for name, bound in bounds.items() if Version(versions[name]) != bound]
     if is_lowest and untested:
         lowest = ", ".join(f"{name}>={versions[name]}" for name in untested)
         sys.exit(f"Some lower bounds in pyproject.toml cannot be installed. Raise them: {lowest}")
-    return "".join(f"{pins[name]}\n" for name in bounds)
+    return [f"{name}=={versions[name]}" for name in sorted(bounds)]
 
 
 def create_environment(name: str) -> None:
     folder = HOME / name
     executable = folder / "bin" / "python"
     run_uv("venv", "--clear", "--python", sys.executable, folder)
-    pins = folder / "pins.txt"
-    pins.write_text(pin_dependencies(executable, is_lowest=name == "lowest"))
+    pins = install_dependencies(executable, is_lowest=name == "lowest")
+    overrides = folder / "pins.txt"
+    overrides.write_text("\n".join(pins))
     run_uv(
-        *("pip", "install", "--python", executable, "--overrides", pins),
+        *("pip", "install", "--python", executable, "--overrides", overrides),
         *("--editable", ".[all]", "--group", "versions"),
     )
-    bounds = read_lower_bounds()
-    frozen = run_uv("pip", "freeze", "--python", executable).split()
-    print(f"{name}:", *(pin for pin in frozen if pin.partition("==")[0] in bounds), flush=True)
+    print(f"{name}:", *pins, flush=True)
 
 
 def run_tests(name: str, arguments: list[str]) -> bool:
