@@ -16,6 +16,8 @@ export PYTHONDONTWRITEBYTECODE :=
 # Four workers suit two cores, because a test spends half of its time waiting for a process, a disk or a network.
 WORKERS ?= 4
 PYTEST := $(BIN)/python -m pytest -n $(WORKERS) --dist worksteal -q
+# With PART=2/3, test-slow and test-versions run every test, but only the second third of its cases.
+ONLY_PART := $(if $(PART),-p tests.support.parts --part=$(PART))
 
 .DEFAULT_GOAL := help
 .PHONY: help setup setup-ci demo cells test test-main test-slow test-deployment test-upgrade test-ordinary test-cluster test-hosting test-brokers test-debian-postgres dist test-dist test-versions test-release long explore conform check bench sizing clean pins
@@ -75,9 +77,9 @@ $(VENV)/.slow: $(VENV)/.dev
 	@touch $@
 
 test-slow: $(VENV)/.slow ## The tests that the main suite leaves out, and those in browsers
-	$(PYTEST) -m 'slow and not long'
+	$(PYTEST) $(ONLY_PART) -m 'slow and not long'
 	@# Fewer workers, because each starts its own browsers.
-	$(PYTEST) -n 2 -m 'not long' tests/system/browser
+	$(PYTEST) $(ONLY_PART) -n 2 -m 'not long' tests/system/browser
 
 test-deployment: setup ## A deploy, a failover and a restore under load; needs postgresql and pgbouncer
 	$(BIN)/python -m pytest -n 4 -q -o faulthandler_timeout=850 tests/system/deployment
@@ -127,14 +129,14 @@ test-dist: setup dist ## Check the contents of dist/, and run each extra alone i
 	LANDED_TEST_BROKERS=kafka,rabbitmq,nats $(BIN)/python -m pytest -q tests/system/smoke/check_dist.py $(ARGS)
 
 test-versions: $(VENV)/.release ## Test with the lowest and with the newest dependencies; options: ARGS=--help
-	$(BIN)/python -m tools.versions $(ARGS)
+	$(BIN)/python -m tools.versions $(ONLY_PART) $(ARGS)
 
 .PHONY: test-windows
 test-windows: setup $(VENV)/.release ## The demo and the README's examples on CPython for Windows; needs wine, wine64, binutils and micromamba
 	$(BIN)/mypy --platform win32 --no-warn-unreachable --cache-dir .mypy_cache/win32
 	$(BIN)/python -m tests.system.laptop.wine $(ARGS)
 
-test-release: test-windows test-deployment test-upgrade test-ordinary test-cluster test-broker-clusters test-debian-postgres ## What CI leaves out: the rehearsals, a second PostgreSQL, more tests of versions, loads and mutations
+test-release: test-slow test-windows test-deployment test-upgrade test-ordinary test-cluster test-broker-clusters test-debian-postgres ## What .ci/run leaves out: all slow cases, the rehearsals, a second PostgreSQL, more tests of versions, loads and mutations
 	$(MAKE) --no-print-directory test-versions ARGS=--release
 	$(PYTEST) -m long tests/system/cost tests/simulation/test_mutations.py
 

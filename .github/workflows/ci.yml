@@ -1,4 +1,4 @@
-# Runs the same make targets as .ci/run, and a short test on Windows and macOS. It publishes nothing.
+# Runs the same make targets as .ci/run, with all of their cases, and a short test on Windows and macOS. It publishes nothing.
 name: CI
 
 on:
@@ -20,7 +20,7 @@ jobs:
   make:
     name: make ${{ matrix.target }}
     runs-on: ubuntu-24.04
-    timeout-minutes: 45
+    timeout-minutes: 90
     container:
       image: python:3.15-bookworm
       options: --init --shm-size=4g # the tests store their files in /dev/shm
