@@ -316,7 +316,9 @@ async def test_a_scrape_is_not_compiled(app_db):
     @event.listens_for(engine, "before_cursor_execute")
     def record_settings(_conn, cursor, statement, *_):
         if "RECURSIVE" in statement:
-            query = "SELECT current_setting('jit'), current_setting('transaction_isolation')"
+            query = (
+                "SELECT current_setting('jit_above_cost'), current_setting('transaction_isolation')"
+            )
             settings.add(cursor.execute(query).fetchone())
 
     shop = MonitoredShop(sessionmaker(engine))
@@ -325,7 +327,7 @@ async def test_a_scrape_is_not_compiled(app_db):
         settings.clear()
         for _ in range(8):  # psycopg prepares a statement at its sixth use
             assert (await probe(client))[2] == 1
-    assert settings == {("off", "read committed")}
+    assert settings == {("-1", "read committed")}
 
 
 async def test_a_process_without_a_database_is_alive_but_not_ready():

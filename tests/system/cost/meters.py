@@ -124,4 +124,5 @@ def _parse_plan(text: str) -> Statement:
     )
     is_expensive = bool(nodes) and float(nodes[0][1]) > JIT_ABOVE_COST
     is_expensive |= "Disabled: true" in text  # before version 18, such a node cost 10 billion
-    return Statement(text, round(rows_read), is_expensive and "jit = 'off'" not in text)
+    is_without_jit = "jit = 'off'" in text or "jit_above_cost = '-1'" in text
+    return Statement(text, round(rows_read), is_expensive and not is_without_jit)

@@ -36,6 +36,11 @@ DURABLE: Final = (
     " THEN pg_catalog.set_config('synchronous_commit', 'on', true) END"
 )
 """An SQL expression that makes the current transaction's commit durable, whatever the server's default is."""
+WITHOUT_JIT: Final = "pg_catalog.set_config('jit_above_cost', '-1', true)"
+"""An SQL expression that keeps the current transaction from compiling, which takes longer than any of our statements.
+
+It leaves ``jit`` alone. asyncpg turns that off for the session to look up a type, and restores it only if it was on.
+"""
 READ_ONLY: Final = "landed_reads"
 """The execution option that marks a read-only transaction."""
 BY_KEY: Final = "landed_by_key"

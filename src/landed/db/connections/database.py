@@ -28,7 +28,13 @@ from landed.base.errors import ConfigurationError, LandedError, Problem, Storage
 from landed.base.task_errors import RetryTransactionError
 from landed.base.threads import running_loop
 from landed.db.connections.advice import INVALID_URL, connection_fix
-from landed.db.connections.connection import BY_KEY, READ_ONLY, AppConnection, AppContext
+from landed.db.connections.connection import (
+    BY_KEY,
+    READ_ONLY,
+    WITHOUT_JIT,
+    AppConnection,
+    AppContext,
+)
 from landed.db.connections.deadlines import Deadline, server_of
 from landed.db.connections.direct import query_text
 from landed.db.connections.driver_calls import run_async, run_sync
@@ -375,7 +381,7 @@ class Database:
         # wait would leave a waiting session on the server.
         server = self.server
         is_healthy = time.monotonic() - max(server.failed_at_s, server.blocked_at_s) > server.idle_s
-        # A read that may be slow always needs those timeouts, and `jit=off`. At SERIALIZABLE, it would
+        # A read that may be slow always needs those timeouts, and no JIT. At SERIALIZABLE, it would
         # conflict with the application's transactions.
         is_slow_read = is_reading and self._priority is Priority.BACKGROUND
         may_autocommit = self.is_postgres and is_healthy and not is_slow_read
@@ -468,8 +474,7 @@ class Database:
             name: 0 if seconds == math.inf else round(seconds * 1000)
             for name, seconds in limits_s.items()
         }
-        # JIT compilation takes far longer than any of Landed's statements.
-        disabled = ["jit"]
+        disabled = []
         if by_key:
             disabled += ["enable_seqscan", "enable_hashjoin", "enable_mergejoin"]
         if is_slow_read:
@@ -484,7 +489,7 @@ class Database:
             f"pg_catalog.set_config('{name}', '{value}', true)"
             for name, value in {**settings, **dict.fromkeys(disabled, "off")}.items()
         )
-        return f"SELECT pg_catalog.concat({CONFIRMED}, {changes})"
+        return f"SELECT pg_catalog.concat({CONFIRMED}, {WITHOUT_JIT}, {changes})"
 
 
 def _choose_guard(
