@@ -9,7 +9,7 @@ import subprocess
 import tempfile
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
 import psycopg
@@ -18,6 +18,18 @@ from tests.support.logs_on_postgres import LogDatabase
 from tests.support.postgres import NOBODY
 
 PGBOUNCER = shutil.which("pgbouncer") or shutil.which("pgbouncer", path="/usr/sbin")
+POOL_SIZE = 2
+CHANGED_SETTINGS = """array(SELECT name FROM pg_settings WHERE source = 'session' AND setting <> reset_val
+  AND name NOT IN ('TimeZone', 'DateStyle', 'application_name', 'client_encoding'))"""
+"""An SQL expression for the settings that a session has changed, except those that PgBouncer tracks."""
+
+
+def find_leaked_settings(conninfo: str) -> list[str]:
+    """Return the changed settings that a new client finds on any of the pooler's connections."""
+    with ExitStack() as stack:  # each open transaction holds another connection
+        clients = [stack.enter_context(psycopg.connect(conninfo)) for _ in range(POOL_SIZE)]
+        query = f"SELECT unnest({CHANGED_SETTINGS})"
+        return [name for client in clients for (name,) in client.execute(query)]
 
 
 @contextmanager
@@ -38,7 +50,7 @@ def pooler(place: LogDatabase, role: str, link: Path, database: str) -> Iterator
         f"[databases]\n{database} = host={place.cluster.sockets} dbname={database} user={role}\n"
         f"[pgbouncer]\nlisten_addr = 127.0.0.1\nlisten_port = {port}\nauth_type = trust\n"
         f"admin_users = {role}\n"
-        f"auth_file = {path / 'users'}\npool_mode = transaction\ndefault_pool_size = 2\n"
+        f"auth_file = {path / 'users'}\npool_mode = transaction\ndefault_pool_size = {POOL_SIZE}\n"
         f"unix_socket_dir =\nlogfile = {path / 'log'}\nignore_startup_parameters = extra_float_digits\n",
     )
     path.chmod(0o777)
