@@ -197,6 +197,24 @@ def test_startup_objects_are_frozen_only_in_a_workers_own_process(
     assert (frozen > 10_000) == is_frozen
 
 
+AUDIT = """
+audit = open("audit", "a")
+def write_line():
+    audit.write("buffered\\n")
+write_line()
+"""
+
+
+@pytest.mark.parametrize("options", [(), ("--processes", "1")], ids=["alone", "child"])
+def test_a_file_that_the_application_keeps_open_is_flushed_when_a_worker_exits(service, options):
+    service.deploy(AUDIT + SHOP)
+    # The variable rules out a forked process, which would skip Python's finalization.
+    service.serve(*WORKER, *options, PYTHONFAULTHANDLER="1")
+    service.parent.terminate()
+    assert service.parent.wait(WITHIN_S) == 0
+    assert (service.folder / "audit").read_text() == "buffered\n"
+
+
 def test_a_child_that_a_job_forks_inherits_no_signal_handling(service):
     service.serve(*WORKER)
     service.enqueue("signal_forks")
