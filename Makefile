@@ -16,7 +16,7 @@ export PYTHONDONTWRITEBYTECODE :=
 # Four workers suit two cores, because a test spends half of its time waiting for a process, a disk or a network.
 WORKERS ?= 4
 PYTEST := $(BIN)/python -m pytest -n $(WORKERS) --dist worksteal -q
-# With PART=2/3, test-slow and test-versions run every test, but only the second third of its cases.
+# With PART=2/3, test-slow and test-versions run only the second third of each test's cases.
 ONLY_PART := $(if $(PART),-p tests.support.parts --part=$(PART))
 
 .DEFAULT_GOAL := help

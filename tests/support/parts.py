@@ -1,6 +1,6 @@
-"""A pytest plugin that runs every test, but only a part of each test's cases, as with ``--part 2/3``.
+"""A pytest plugin that runs only a part of each test's cases, as with ``--part 2/3``.
 
-The parts together have every case. A test with fewer cases than parts runs one in each of them.
+The parts together have every case. A test with fewer cases than parts runs one in each, unless it is expensive.
 """
 
 import re
@@ -9,6 +9,16 @@ from zlib import crc32
 
 import pytest
 
+EXPENSIVE = (
+    "tests/django/test_idempotent_views.py",
+    "tests/django/test_project.py",
+    "tests/django/test_tasks.py",
+    "tests/project/test_example_types.py",
+    "tests/system/applications/test_cells.py",
+    "tests/system/applications/test_subscriptions_tutorial.py",
+    "tests/system/browser/",
+)
+"""The cases below each of these paths are divided among the parts, as if they were of one test."""
 _LEFT_OUT = pytest.StashKey[int]()
 
 
@@ -29,7 +39,8 @@ def pytest_collection_modifyitems(config, items):
     cases_by_test = defaultdict(list)
     # In their own order, every third case could have the same value of a parameter.
     for item in sorted(items, key=lambda item: crc32(item.nodeid.encode())):
-        cases_by_test[item.nodeid.partition("[")[0]].append(item)
+        paths = filter(item.nodeid.startswith, EXPENSIVE)
+        cases_by_test[next(paths, item.nodeid.partition("[")[0])].append(item)
     chosen = {
         case
         for cases in cases_by_test.values()

@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from tests.support import forked
+from tests.support.parts import EXPENSIVE
 
 pytestmark = pytest.mark.slow
 
@@ -32,6 +33,14 @@ def test_each_part_has_every_test_and_counts_the_cases_that_it_leaves_to_the_oth
         runs.update(cases)
     assert set(runs) == {(size, n) for size in SIZES for n in range(size)}
     assert {times for (size, _), times in runs.items() if size >= 3} == {1}
+
+
+def test_each_expensive_test_runs_in_exactly_one_part(tmp_path):
+    file = tmp_path / EXPENSIVE[0]
+    file.parent.mkdir(parents=True)
+    file.write_text("\n".join(f"def test_expensive_{n}(): ..." for n in range(4)))
+    output = "".join(run_part(tmp_path, f"{number}/3").stdout for number in (1, 2, 3))
+    assert sorted(re.findall(r"::test_expensive_(\d)", output)) == list("0123")
 
 
 def test_a_part_that_does_not_exist_is_an_error(tmp_path):
