@@ -14,11 +14,12 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import cache
 from itertools import count
-from typing import Any, Final, NamedTuple
+from typing import Any, Final, Literal, NamedTuple
 from uuid import UUID
 
 import msgspec
 from sqlalchemy import (
+    CTE,
     JSON,
     BigInteger,
     Boolean,
@@ -194,11 +195,13 @@ class StatementParts:
         by_key: bool,
         suffix: str = "",
         insert_if: ColumnElement[bool] | None = None,
+        written: CTE | None = None,
     ) -> None:
         self.is_postgres = is_postgres
         self._by_key = by_key
         self._suffix = suffix
         self._insert_if = insert_if
+        self._written = written
         self.now: ColumnElement[int] = (
             DATABASE_CLOCK if is_postgres else bindparam(_AT, type_=NUMBER)
         )
@@ -233,6 +236,16 @@ class StatementParts:
         ids = rows.table_valued(column(name, ID)).render_derived(name="ids", with_types=True)
         condition = and_(is_equal, element == any_(func.array(select(ids).scalar_subquery())))
         return condition if self._by_key else and_(condition, _plan_again(document))
+
+    def shared(self, name: str) -> ColumnElement[str]:
+        """Return a text parameter that all rows have in common. See ``run_for_written``."""
+        return bindparam(f"our_{name}", type_=TEXT)
+
+    def if_written(self, element: ColumnElement[UUID]) -> list[ColumnElement[bool]]:
+        """Return the condition that the first step of ``run_for_written`` has returned an id, or none elsewhere."""
+        if self._written is None:
+            return []
+        return [element == any_(func.array(select(self._written.c[0]).scalar_subquery()))]
 
     def with_fresh_plan(self, name: str) -> ColumnElement[bool]:
         """Return a true condition that keeps PostgreSQL from caching the plan. ``name`` is a non-null parameter."""
@@ -464,7 +477,7 @@ def run_steps(db: AppConnection, *steps: WriteStep) -> None:
     """Execute several independent SQL writes. On PostgreSQL, combine them into one statement."""
     steps = tuple(step for step in steps if step.rows)
     if len(steps) > 1 and is_postgres(db.conn.dialect):
-        _execute_combined(db, steps, is_conditional=False)
+        _execute_combined(db, steps, "independent")
         return
     for statement, rows in steps:
         if isinstance(statement, BulkStatement):
@@ -479,29 +492,44 @@ def insert_and_run(db: AppConnection, first: WriteStep, *inserts: WriteStep) -> 
     Return whether a row was inserted. ``first`` must have a RETURNING clause.
     """
     if is_postgres(db.conn.dialect):
-        return _execute_combined(db, (first, *inserts), is_conditional=True).first() is not None
+        return _execute_combined(db, (first, *inserts), "if_any").first() is not None
     is_inserted = first.statement.execute(db, **first.rows[0]).first() is not None
     if is_inserted:
         run_steps(db, *inserts)
     return is_inserted
 
 
+def run_for_written(
+    db: AppConnection, first: WriteStep, *others: WriteStep, **shared: str
+) -> set[UUID]:
+    """Execute writes as one statement on PostgreSQL, and return the ids that ``first`` returns.
+
+    The others see the tables as they were before ``first``. They select its rows with ``if_written``.
+    """
+    steps = first, *(step for step in others if step.rows)
+    return set(_execute_combined(db, steps, "if_written", **shared).scalars())
+
+
+type _Link = Literal["independent", "if_any", "if_written"]
+"""How the later writes of one statement depend on the first."""
+
+
 def _execute_combined(
-    db: AppConnection, steps: Sequence[WriteStep], *, is_conditional: bool
+    db: AppConnection, steps: Sequence[WriteStep], link: _Link, **shared: str
 ) -> CursorResult[Any]:
-    parameters: dict[str, Any] = {}
+    parameters: dict[str, Any] = {f"our_{name}": value for name, value in shared.items()}
     for index, (statement, rows) in enumerate(steps):
         if isinstance(statement, BulkStatement):
             parameters[f"{_ROWS}_{index}"] = _rows_for_postgres(rows, statement._types)[_ROWS]
         else:
             parameters |= _bind_parameters(db.conn.dialect, rows[0], f"_{index}")
     statements = tuple(step.statement for step in steps)
-    combined = _combine(statements, is_conditional=is_conditional, by_key=_is_by_key(db.conn))
+    combined = _combine(statements, link, by_key=_is_by_key(db.conn))
     return db.conn.execute(combined, parameters)
 
 
 @cache
-def _combine(statements: tuple[Prepared, ...], *, is_conditional: bool, by_key: bool) -> Executable:
+def _combine(statements: tuple[Prepared, ...], link: _Link, *, by_key: bool) -> Executable:
     ctes: list[Any] = []
     for index, statement in enumerate(statements):
         parts = StatementParts(
@@ -510,9 +538,10 @@ def _combine(statements: tuple[Prepared, ...], *, is_conditional: bool, by_key: 
             is_each=isinstance(statement, BulkStatement),
             by_key=by_key,
             suffix=f"_{index}",
-            insert_if=exists().select_from(ctes[0]) if is_conditional and ctes else None,
+            insert_if=exists().select_from(ctes[0]) if link == "if_any" and ctes else None,
+            written=ctes[0] if link == "if_written" and ctes else None,
         )
         write: Any = statement._build(parts)
         ctes.append(write.cte(f"step_{index}"))
-    query = select(ctes[0]) if is_conditional else select(literal_column("1", NUMBER))
+    query = select(literal_column("1", NUMBER)) if link == "independent" else select(ctes[0])
     return query.add_cte(*ctes)

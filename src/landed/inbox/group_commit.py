@@ -9,20 +9,27 @@ import asyncio
 from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import partial
-from typing import Final, NamedTuple
+from typing import Final, NamedTuple, cast
 
 from sqlalchemy.exc import DataError
 
 from landed.base.errors import StorageError
 from landed.base.instrumentation import EventCallback
 from landed.db.connections.connection import AppConnection
-from landed.db.connections.database import Database
+from landed.db.connections.database import Database, Work
 from landed.db.connections.failures import is_lock_timeout, is_outage
 from landed.inbox.admission import AdmittedDelivery
 from landed.inbox.classification import QuarantinedEvent
 from landed.inbox.events import RejectedDelivery
 from landed.inbox.new_receipts import NewReceipt
-from landed.inbox.receipts import ConflictingReceipt, ReceiptResult, StoredReceipt, store_receipts
+from landed.inbox.receipts import (
+    ConflictingReceipt,
+    ReceiptResult,
+    StoredReceipt,
+    is_simple,
+    store_if_new,
+    store_receipts,
+)
 from landed.queue.dispatch.stalls import RECEIPTS, Progress
 from landed.queue.dispatch.wakeups import Notify, notify_noop
 
@@ -165,15 +172,25 @@ class ReceiptGroups:
         return group
 
     async def _commit(
-        self, group: Sequence[AdmittedDelivery], wait_s: float = GROUP_WAIT_S
+        self,
+        group: Sequence[AdmittedDelivery],
+        wait_s: float = GROUP_WAIT_S,
+        *,
+        may_be_new: bool = True,
     ) -> list[DeliveryOutcome]:
-        """Store several webhook requests in one transaction, and return the result of each.
+        """Store several webhook requests together, and return the result of each.
 
-        If the transaction is rolled back, each request is retried in its own transaction.
+        New and simple events take one statement, and the rest a transaction. If that is rolled back, each
+        request is retried in its own transaction.
         """
-        store = partial(store_deliveries, group=group, on_event=self._on_event)
+        is_single = may_be_new and self._database.is_postgres and all(map(_is_simple, group))
+        store: Work[Sequence[DeliveryOutcome | None]] = partial(
+            _store_if_new if is_single else store_deliveries, group=group, on_event=self._on_event
+        )
         try:
-            outcomes = await self._database.transact(store, lock_wait_s=wait_s)
+            outcomes = await self._database.transact(
+                store, lock_wait_s=wait_s, by_key=is_single, needs_transaction=not is_single
+            )
         except Exception as e:  # noqa: BLE001  # no error may result in a 2xx
             self._emit_failure(e, len(group))
             if len(group) == 1 and is_lock_timeout(e):
@@ -181,10 +198,11 @@ class ReceiptGroups:
             is_unavailable = is_outage(e) and not is_lock_timeout(e)
             if len(group) == 1 or not _is_outcome_known(e) or is_unavailable:
                 return [rejection_for(e)] * len(group)
-        else:
-            self._on_event("crash_point", {"point": "after_receipt_commit"})
-            return list(outcomes)
-        return await self._commit_separately(group)
+            return await self._commit_separately(group)
+        self._on_event("crash_point", {"point": "after_receipt_commit"})
+        rest = [one for one, outcome in zip(group, outcomes, strict=True) if outcome is None]
+        others = iter(await self._commit(rest, wait_s, may_be_new=False) if rest else ())
+        return [next(others) if outcome is None else outcome for outcome in outcomes]
 
     async def _commit_separately(self, group: Sequence[AdmittedDelivery]) -> list[DeliveryOutcome]:
         """Retry each delivery of a failed group in its own transaction."""
@@ -194,7 +212,7 @@ class ReceiptGroups:
             if self._database.monotonic_ms() - started_ms > ALONE_S * 1000:
                 single_outcomes.append(unavailable())
             else:
-                single_outcomes += await self._commit([admitted], ALONE_WAIT_S)
+                single_outcomes += await self._commit([admitted], ALONE_WAIT_S, may_be_new=False)
         return single_outcomes
 
     def _remember_blocked(self, admitted: AdmittedDelivery) -> None:
@@ -214,6 +232,23 @@ class ReceiptGroups:
                 "members": members,
             },
         )
+
+
+def _is_simple(admitted: AdmittedDelivery) -> bool:
+    match admitted.arrivals:
+        case [NewReceipt() as arrival]:
+            return is_simple(arrival)
+        case _:
+            return False
+
+
+def _store_if_new(
+    db: AppConnection, group: Sequence[AdmittedDelivery], *, on_event: EventCallback
+) -> list[tuple[StoredReceipt] | None]:
+    arrivals = [cast("NewReceipt", admitted.arrivals[0]) for admitted in group]
+    on_event("crash_point", {"point": "before_receipt_insert"})
+    on_event("crash_point", {"point": "before_receipt_commit"})
+    return [result and (result,) for result in store_if_new(db, arrivals)]
 
 
 def store_deliveries(

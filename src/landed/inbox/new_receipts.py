@@ -166,29 +166,30 @@ def route(conn: Connection, arrivals: Sequence[NewReceipt]) -> list[NewReceipt]:
     During a rolling deployment, this process may receive an event that only a newer or older
     version of the application handles. Such an event is marked as accepted too.
     """
-
-    def topics(arrival: NewReceipt) -> set[str]:
-        versions = (None, arrival.event.schema_version)
-        return {
-            event_topic(arrival.verified.source, arrival.event.type, version)
-            for version in versions
-        }
-
-    subscribers = Subscribers(conn, {topic for arrival in arrivals for topic in topics(arrival)})
+    topics = {topic for arrival in arrivals for topic in topics_to_route(arrival)}
+    subscribers = Subscribers(conn, topics)
     routed = []
     for arrival in arrivals:
         disposition = arrival.disposition
         handlers = arrival.handlers if isinstance(disposition, AcceptedEvent) else ()
-        if not arrival.is_routed and (
-            isinstance(disposition, AcceptedEvent) or _lacks_handler(disposition)
-        ):
-            handlers = subscribers.including(handlers, *topics(arrival))
+        if own_topics := topics_to_route(arrival):
+            handlers = subscribers.including(handlers, *own_topics)
             if handlers and arrival.routing_error is not None:
                 disposition = QuarantinedEvent(QuarantineReason.POLICY_HOLD, arrival.routing_error)
             elif handlers and not isinstance(disposition, AcceptedEvent):
                 disposition = AcceptedEvent(arrival.event.data)
         routed.append(replace(arrival, disposition=disposition, handlers=handlers))
     return routed
+
+
+def topics_to_route(arrival: NewReceipt) -> set[str]:
+    """Return the topics whose subscribers, in any release, must get a task for an event."""
+    disposition = arrival.disposition
+    may_have_handler = isinstance(disposition, AcceptedEvent) or _lacks_handler(disposition)
+    if arrival.is_routed or not may_have_handler:
+        return set()
+    versions = (None, arrival.event.schema_version)
+    return {event_topic(arrival.verified.source, arrival.event.type, one) for one in versions}
 
 
 def _lacks_handler(disposition: Disposition) -> bool:

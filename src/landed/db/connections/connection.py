@@ -169,10 +169,16 @@ def connect_separately(engine: Engine) -> Iterator[Connection]:
         pool.dispose()
 
 
+def reported_pid(connection: Any) -> int | None:
+    """Return the process id that a DBAPI connection to PostgreSQL got at its login, if the driver reveals it."""
+    driver = getattr(connection, "driver_connection", connection)
+    if hasattr(driver, "get_server_pid"):
+        return int(driver.get_server_pid())
+    return int(driver.info.backend_pid) if hasattr(driver, "info") else None
+
+
 def is_behind_pooler(connection: Any) -> bool:
     """Return whether a DBAPI connection to PostgreSQL was given an invented process id, as poolers do."""
-    driver = getattr(connection, "driver_connection", connection)
-    reported_pid = driver.info.backend_pid if hasattr(driver, "info") else driver.get_server_pid()
     with closing(connection.cursor()) as cursor:
         cursor.execute("SELECT pg_catalog.pg_backend_pid()")
-        return bool(cursor.fetchone()[0] != reported_pid)
+        return bool(cursor.fetchone()[0] != reported_pid(connection))

@@ -49,6 +49,13 @@ from landed.db.connections.failures import (
     sqlstate_of,
 )
 from landed.db.connections.pools import Allowance, Priority, create_waiter
+from landed.db.connections.single_statements import (
+    KEEPS_SETTINGS,
+    LOCK_WAIT_S,
+    autocommitting,
+    configure_session,
+    has_session_settings,
+)
 from landed.db.connections.sqlite_settings import limit_commit_wait
 from landed.db.connections.standby import CONFIRMED, confirming_commit
 
@@ -108,7 +115,10 @@ class TransactionOptions(TypedDict, total=False):
     by_key: bool
     """Make the planner use indexes even for small tables, and let it cache the plans of lookups by id."""
     needs_transaction: bool
-    """``False`` lets each statement commit by itself. No lock then waits for this process."""
+    """``False`` lets each statement commit by itself. No lock then waits for this process.
+
+    With ``by_key``, that happens only where the session can have a transaction's settings, so it is as durable.
+    """
     is_configured: bool
     """The first statement of ``work`` sets the timeouts and the durability, which saves a statement."""
     is_read_committed: bool
@@ -377,15 +387,12 @@ class Database:
         by_key: bool = False,
         lock_wait_s: float | None = None,
     ) -> T:
-        # Only a transaction can set timeouts. Without them, each call that gives up during a long lock
-        # wait would leave a waiting session on the server.
-        server = self.server
-        is_healthy = time.monotonic() - max(server.failed_at_s, server.blocked_at_s) > server.idle_s
         # A read that may be slow always needs those timeouts, and no JIT. At SERIALIZABLE, it would
         # conflict with the application's transactions.
         is_slow_read = is_reading and self._priority is Priority.BACKGROUND
-        may_autocommit = self.is_postgres and is_healthy and not is_slow_read
+        may_autocommit = self.is_postgres and self.server.is_healthy and not is_slow_read
         is_autocommit = may_autocommit and (is_reading or not needs_transaction)
+        keeps_settings = by_key or not needs_transaction
         limits_commit_wait = self._is_worker and not self.is_postgres and not is_configured
         committing = _choose_guard(
             limits_wait=limits_commit_wait,
@@ -393,18 +400,23 @@ class Database:
         )
         started_s = time.monotonic()
         for attempt in range(1, TRIES_MAX + 1):
-            is_committing = False
+            is_committing = has_short_lock_wait = False
             deadline = Deadline(engine, self._statement_s)
             try:
-                with deadline, self._connect(engine, deadline) as conn:
+                with deadline, self._connect(engine, deadline, keeps_settings) as conn:
                     deadline.is_fixed = True
                     if is_reading and not self.is_postgres:
                         conn.execution_options(**{READ_ONLY: True})
+                    if by_key and self.is_postgres:
+                        conn.execution_options(**{BY_KEY: True})
                     with _reporting_command_timeout(conn), conn.begin() as transaction:
                         if is_autocommit and not conn.info.get(NEEDS_TRANSACTION):
-                            is_committing = not is_reading
-                            with committing(conn):
-                                return _autocommit(work, context.on(conn))
+                            with autocommitting(conn) as is_on:
+                                if is_on and (not by_key or self._configure(conn)):
+                                    has_short_lock_wait = has_session_settings(conn)
+                                    is_committing = not is_reading
+                                    with committing(conn):
+                                        return work(context.on(conn))
                         if self.is_postgres and (is_read_committed or is_slow_read):
                             _lower_isolation(conn)
                         if self.is_postgres and not is_configured:
@@ -412,8 +424,6 @@ class Database:
                                 lock_wait_s, by_key=by_key, is_slow_read=is_slow_read
                             )
                             query_text(conn, settings)
-                            if by_key:
-                                conn.execution_options(**{BY_KEY: True})
                         result = work(context.on(conn))
                         is_committing = not is_reading
                         deadline.restart()
@@ -432,36 +442,63 @@ class Database:
                     if attempt < TRIES_MAX and self._may_wait_longer(started_s):
                         continue
                 failure.__cause__ = e
-                if is_lock_timeout(failure) and lock_wait_s is None and not is_configured:
-                    server.blocked_at_s = time.monotonic()
-                elif is_outage(failure) and not (
-                    is_lock_timeout(failure) or is_retryable(e) or is_configured
-                ):
-                    server.record_failure()
+                if has_short_lock_wait and is_lock_timeout(failure) and attempt < TRIES_MAX:
+                    keeps_settings, is_autocommit = by_key, not by_key
+                    continue
+                if not is_configured:
+                    self._record_failure(failure, e, has_default_lock_wait=lock_wait_s is None)
                 raise failure from e
         raise AssertionError("The retry loop ended without returning or raising.")
+
+    def _record_failure(
+        self, failure: StorageError, cause: Exception, *, has_default_lock_wait: bool
+    ) -> None:
+        if is_lock_timeout(failure):
+            if has_default_lock_wait:
+                self.server.blocked_at_s = time.monotonic()
+        elif is_outage(failure) and not is_retryable(cause):
+            self.server.record_failure()
 
     def _may_wait_longer(self, started_s: float) -> bool:
         if self.is_postgres or not _WAITS_ONCE.get():
             return True
         return time.monotonic() - started_s < self.server.busy_timeout_s - 1
 
-    def _connect(self, engine: Engine, deadline: Deadline) -> Connection:
+    def _connect(self, engine: Engine, deadline: Deadline, keeps_settings: bool) -> Connection:
         """Take a connection from the pool. Urgent work retries while the server is at its limit."""
         retry_for_s = self.server.idle_s if self._priority is Priority.URGENT else 0
         until_s = time.monotonic() + retry_for_s
         while True:
             try:
-                return _check_out(engine)
+                return _check_out(engine, keeps_settings)
             except DBAPIError as e:
                 if not is_server_full(e) or time.monotonic() >= until_s:
                     raise
             _sleep(_FULL_SERVER_PAUSE_S)
             deadline.restart()
 
+    def _configure(self, conn: Connection) -> bool:
+        """Give a session the settings of a transaction with ``by_key``, and return whether it has them."""
+        if self._statement_s != self.server.timeout_s:
+            return False
+        if has_session_settings(conn):
+            return True
+        settings = self._list_settings(LOCK_WAIT_S, by_key=True, is_slow_read=False)
+        others = {"jit_above_cost": -1, "default_transaction_isolation": "read committed"}
+        return configure_session(conn, settings | others)
+
     def _build_settings(
         self, lock_wait_s: float | None, *, by_key: bool, is_slow_read: bool
     ) -> str:
+        settings = self._list_settings(lock_wait_s, by_key=by_key, is_slow_read=is_slow_read)
+        changes = ", ".join(
+            f"pg_catalog.set_config('{name}', '{value}', true)" for name, value in settings.items()
+        )
+        return f"SELECT pg_catalog.concat({CONFIRMED}, {WITHOUT_JIT}, {changes})"
+
+    def _list_settings(
+        self, lock_wait_s: float | None, *, by_key: bool, is_slow_read: bool
+    ) -> dict[str, object]:
         timeout_s = self.server.timeout_s
         limits_s = {
             # Before the deadline, so that a slow statement does not look like a silent server.
@@ -485,11 +522,7 @@ class Database:
                 "enable_hashjoin",
                 "enable_mergejoin",
             ]
-        changes = ", ".join(
-            f"pg_catalog.set_config('{name}', '{value}', true)"
-            for name, value in {**settings, **dict.fromkeys(disabled, "off")}.items()
-        )
-        return f"SELECT pg_catalog.concat({CONFIRMED}, {WITHOUT_JIT}, {changes})"
+        return {**settings, **dict.fromkeys(disabled, "off")}
 
 
 def _choose_guard(
@@ -518,7 +551,8 @@ def _reporting_command_timeout(conn: Connection) -> Iterator[None]:
         raise
 
 
-def _check_out(engine: Engine) -> Connection:
+def _check_out(engine: Engine, keeps_settings: bool) -> Connection:
+    token = KEEPS_SETTINGS.set(keeps_settings)
     try:
         return engine.connect()
     except DBAPIError as e:
@@ -527,6 +561,8 @@ def _check_out(engine: Engine) -> Connection:
     except (PoolTimeoutError, InvalidRequestError, TimeoutError) as e:
         # The pool is exhausted, or a pooler accepts connections while its server is down.
         raise ConnectionError(f"no usable connection ({e.args[0] if e.args else repr(e)})") from e
+    finally:
+        KEEPS_SETTINGS.reset(token)
 
 
 def connect(engine: Engine) -> Connection:
@@ -552,21 +588,6 @@ def restart_as_read_committed(conn: Connection) -> None:
     # After a ROLLBACK, psycopg discards its prepared statements, and that counts as the first query.
     conn.exec_driver_sql("COMMIT AND CHAIN")
     conn.exec_driver_sql("SET TRANSACTION ISOLATION LEVEL READ COMMITTED")
-
-
-def _autocommit[T](work: Work[T], db: AppConnection) -> T:
-    # Not isolation_level="AUTOCOMMIT": SQLAlchemy would then reset the connection to the level of the
-    # application's engine.
-    driver = db.conn.connection.dbapi_connection
-    try:
-        driver.autocommit = True  # type: ignore[union-attr]
-    except db.conn.dialect.loaded_dbapi.Error:  # a listener of the application has begun one
-        return work(db)
-    try:
-        return work(db)
-    finally:
-        if not db.conn.invalidated:
-            driver.autocommit = False  # type: ignore[union-attr]
 
 
 def unreachable_error(error: Exception) -> StorageError:

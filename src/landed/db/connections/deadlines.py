@@ -94,6 +94,14 @@ class ServerState:
         """How long a transaction that holds one of Landed's locks may wait for its client."""
         return 3 * self.timeout_s
 
+    @property
+    def is_healthy(self) -> bool:
+        """Whether there was no recent outage or lock timeout, so that statements may run without timeouts.
+
+        Otherwise each call that gives up during a long lock wait would leave a waiting session on the server.
+        """
+        return time.monotonic() - max(self.failed_at_s, self.blocked_at_s) > self.idle_s
+
     def watch(self, engine: Engine) -> None:
         """Keep track of the connections of a PostgreSQL engine's pool."""
 

@@ -65,6 +65,7 @@ from landed.db.connections.pools import (
     replace_if_closed_in_task,
 )
 from landed.db.connections.safeguards import discard_read_only_connections, roll_back_failed_commits
+from landed.db.connections.single_statements import restore_session
 from landed.db.connections.sqlite_driver import CancellableConnection
 from landed.db.connections.sqlite_settings import BUSY_TIMEOUT_MS, configure_sqlite
 from landed.db.connections.statement_hooks import prepare_checks, watch_failures, watch_writes
@@ -274,6 +275,7 @@ def adopt_engine(engine: Engine) -> Engine:
         discard_read_only_connections(engine)
         reconnect_after_fork(engine)
         event.listen(engine, "checkout", replace_and_record, insert=True)
+        event.listen(engine, "checkout", restore_session)
     else:
         use_main_schema(engine.dialect)
         configure_sqlite(engine)  # last, so that no listener makes a commit less durable

@@ -416,6 +416,8 @@ finished_tasks: Final = Table(
     payload_text("last_error", nullable=True),
     # The acknowledgement of a message's destination.
     string("proof", nullable=True),
+    # The lease under which a function's transaction has marked it. A function may commit that by itself.
+    uuid("done_token", nullable=True),
     UniqueConstraint("kind", "function", "key", name=PREFIX + "finished_tasks_key"),
     CheckConstraint(f"kind IN ({_TASK_KINDS})", name=PREFIX + "finished_tasks_kind"),
     CheckConstraint("state IN ('done','cancelled')", name=PREFIX + "finished_tasks_state"),
@@ -615,6 +617,8 @@ attempts: Final = Table(
     payload_text("traceback", nullable=True),
     string("late_outcome", nullable=True),
     time("late_at", nullable=True),
+    # Lets a worker find an effect's attempt that it has started, if the database's response was lost.
+    uuid("start_token", nullable=True),
     PrimaryKeyConstraint("task_id", "attempt_no"),
 )
 """Every attempt of an effect, whose ``task_id`` is its own id, and the failed attempts of other tasks."""

@@ -19,7 +19,7 @@ from landed.effects.rules.contracts import Contract
 from landed.effects.rules.states import EffectState
 from landed.effects.rules.transitions import OrderPolicy, may_begin, resend_limit_us
 from landed.effects.store import restores
-from landed.effects.store.views import EffectView, is_open_in_order
+from landed.effects.store.views import EffectView, is_open_in_order, locked_view
 from landed.restores import lineage, switchovers
 
 
@@ -50,19 +50,29 @@ class _OpenedRow(Struct, frozen=True):
 
 
 def begin(
-    db: AppConnection, effect: EffectView, contract: Contract, *, worker: str
+    db: AppConnection,
+    effect: EffectView,
+    contract: Contract,
+    *,
+    worker: str,
+    token: UUID | None = None,
 ) -> BegunAttempt | None:
     """Start the next attempt of an effect: set it to ``sending`` and insert the attempt's row."""
-    return begin_all(db, [(effect, contract)], worker=worker)[0]
+    return begin_all(db, [(effect, contract)], worker=worker, token=token)[0]
 
 
 def begin_all(
-    db: AppConnection, requested: Sequence[tuple[EffectView, Contract]], *, worker: str
+    db: AppConnection,
+    requested: Sequence[tuple[EffectView, Contract]],
+    *,
+    worker: str,
+    token: UUID | None = None,
 ) -> list[BegunAttempt | None]:
     """Start the next attempt of several effects, and return their results in the same order.
 
     The result is ``None`` for an effect that was changed concurrently, or may not be sent yet. Each row is
-    updated conditionally, so such an effect does not block the others.
+    updated conditionally, so such an effect does not block the others. On PostgreSQL, this is one statement.
+    ``token`` is for ``find_started``.
     """
     # Whether a retry is allowed cannot change while the state and the attempt number are unchanged,
     # except that its window can end. The statement below checks the window.
@@ -82,6 +92,7 @@ def begin_all(
             "begin_before": _begin_before(effect, contract),
             "timeout_us": int(to_seconds(contract.timeout) * 1_000_000),
             "worker": worker,
+            "start_token": token,
             "pinned_key": restores.pinned_key_of(effect, known_restores),
             **lineage.seen_values(lineage_state),
         }
@@ -97,6 +108,7 @@ def begin_all(
                     "attempt_no": row.attempt_no,
                     "started_at": row.last_started_at,
                     "worker": worker,
+                    "start_token": token,
                 }
                 for effect_id, row in opened_rows.items()
             ],
@@ -110,6 +122,15 @@ def begin_all(
         else:
             results.append(None)
     return results
+
+
+def find_started(db: AppConnection, effect_id: UUID, token: UUID) -> tuple[EffectView, int] | None:
+    """Return an effect and the number of the attempt that began with ``token``. Wait for a commit in progress."""
+    if (locked_row := locked_view(db, effect_id)) is None:
+        return None
+    is_own = attempts.c.task_id == effect_id, attempts.c.start_token == token
+    attempt_no = db.conn.scalar(select(attempts.c.attempt_no).where(*is_own))
+    return None if attempt_no is None else (locked_row[0], attempt_no)
 
 
 def _to_begun_attempt(effect: EffectView, row: _OpenedRow, pinned_key: UUID | None) -> BegunAttempt:
@@ -184,10 +205,10 @@ def _build_open_and_record(parts: StatementParts) -> Executable:
     """
     if not parts.is_postgres:
         return _build_open(parts)
-    opened = _build_open(parts).returning(parts["worker"]).cte("opened")
+    opened = _build_open(parts).returning(parts["worker"], parts["start_token"]).cte("opened")
     recorded = insert(attempts).from_select(
-        ["task_id", "attempt_no", "started_at", "worker"],
-        select(*opened.c["effect_id", "attempt_no", "last_started_at", "worker"]),
+        ["task_id", "attempt_no", "started_at", "worker", "start_token"],
+        select(*opened.c["effect_id", "attempt_no", "last_started_at", "worker", "start_token"]),
     )
     return select(*opened.c[_OpenedRow.__struct_fields__]).add_cte(recorded.cte("recorded"))
 
@@ -200,6 +221,7 @@ _OPEN: Final = BulkStatement(
     begin_before=NUMBER,
     timeout_us=NUMBER,
     worker=TEXT,
+    start_token=ID,
     pinned_key=ID,
     **lineage.SEEN_TYPES,
 )
@@ -209,6 +231,7 @@ _RECORD: Final = BulkStatement(
     attempt_no=NUMBER,
     started_at=NUMBER,
     worker=TEXT,
+    start_token=ID,
 )
 
 

@@ -24,8 +24,10 @@ from landed.base.threads import on_thread
 from landed.db.connections.connection import AppConnection
 from landed.db.connections.database import Database
 from landed.db.connections.failures import is_outage
+from landed.db.schema import tables
 from landed.db.sessions.scoped_writes import ScopedWritesCheck
 from landed.db.sessions.uncommitted import requiring_commits
+from landed.db.statements import ID, TEXT, exists_by_index
 from landed.incidents import store as incidents
 from landed.jobs.execution.atomic_caller import Invocation
 from landed.jobs.execution.run_leases import LEASE_US, LeaseThread
@@ -89,7 +91,9 @@ class NonAtomicCaller:
         has_returned: Future[bool] = Future()
         try:
             mark_started = partial(claims.mark_started, claim=claim, lease_us=LEASE_US)
-            if not await self._database.transact(mark_started, by_key=True):
+            if not await self._database.transact(
+                mark_started, by_key=True, needs_transaction=False
+            ):
                 return False
             invocation.start()
             if function.function.is_async:
@@ -119,9 +123,16 @@ class NonAtomicCaller:
 
     async def _store_return(self, claim: claims.Claim) -> None:
         """Mark a task as done. Retry during an outage, since no other process knows of the return."""
+        database = self._database
+        is_simple = database.is_postgres and claim.row.last_error is None
+        finish = partial(_finish_if_undisturbed, claim)
         while True:
             try:
-                return await self._database.transact(partial(_mark_returned, claim), by_key=True)
+                if is_simple and await database.transact(
+                    finish, by_key=True, needs_transaction=False
+                ):
+                    return None
+                return await database.transact(partial(_mark_returned, claim), by_key=True)
             except StorageError as e:
                 if e.is_outcome_known and not is_outage(e):
                     raise
@@ -210,6 +221,23 @@ async def _call_on_thread(
         await thread
     finally:
         thread.cancel()
+
+
+def _finish_if_undisturbed(claim: claims.Claim, db: AppConnection) -> bool:
+    """Finish a task in one statement, unless it has lost its lease or has an incident."""
+    row = {"task_id": claim.task_id, "token": claim.token, "subject": str(claim.task_id)}
+    return bool(completion.finish(db, _MARK_UNDISTURBED, [row]))
+
+
+_MARK_UNDISTURBED: Final = completion.prepare_marking(
+    "done",
+    lambda parts: (
+        (tables.tasks.c.lease_token == parts["token"])
+        & ~exists_by_index(incidents.IS_OPEN, tables.incidents.c.subject_id == parts["subject"])
+    ),
+    token=ID,
+    subject=TEXT,
+)
 
 
 def _mark_returned(claim: claims.Claim, db: AppConnection) -> None:

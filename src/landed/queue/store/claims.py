@@ -577,4 +577,8 @@ _MAKE_DUE: Final = Prepared(
         .values(ready_at=parts.now)
     )
 )
-_DROP: Final = Prepared(lambda parts: delete(tasks).where(parts.among(tasks.c.task_id, "ids")))
+_DROP: Final = Prepared(
+    lambda parts: delete(tasks).where(
+        parts.among(tasks.c.task_id, "ids"), *parts.if_written(tasks.c.task_id)
+    )
+)

@@ -2,18 +2,29 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import Any, Final
 from uuid import UUID
 
-from sqlalchemy import ColumnElement, Connection, case, delete, literal, literal_column, select
+from sqlalchemy import ColumnElement, Connection, case, delete, literal, literal_column, or_, select
 from sqlalchemy.dialects import postgresql, sqlite
 
 from landed.db.connections.connection import AppConnection
 from landed.db.connections.dialects import insert_into
+from landed.db.connections.failures import is_postgres
 from landed.db.schema.tables import COMMON_TASK_COLUMNS, finished_tasks, tasks
 from landed.db.schema.types import PAYLOAD_TEXT, to_storable
-from landed.db.statements import ID, TEXT, BulkStatement, Prepared, StatementParts
+from landed.db.statements import (
+    ID,
+    TEXT,
+    BulkStatement,
+    Prepared,
+    StatementParts,
+    Values,
+    WriteStep,
+    exists_by_index,
+    run_for_written,
+)
 from landed.queue.store.last_endings import LastEnding
 from landed.queue.store.tasks import (
     HANDLE_QUEUE,
@@ -34,21 +45,31 @@ def mark_done(db: AppConnection, task_id: UUID, token: UUID) -> bool:
 
     Return ``False`` if the task has finished before, or if ``token`` is no longer its lease.
     """
-    return _MARK_DONE.run(db, [{"task_id": task_id, "token": token}]) == 1
+    return bool(_MARK_DONE.run_returning(db, [{"task_id": task_id, "done_token": token}]))
 
 
 def mark_returned(db: AppConnection, task_id: UUID) -> None:
     """Finish a task whose function with ``atomic=False`` has returned, even if its lease is lost."""
-    _MARK_RETURNED.run(db, [{"task_id": task_id}])
-    delete_finished(db.conn, [task_id])
+    finish(db, _MARK_RETURNED, [{"task_id": task_id}])
 
 
 def mark_delivered(db: AppConnection, proofs: Mapping[UUID, str]) -> None:
     """Finish messages. ``proofs`` maps each one's task id to its destination's acknowledgement."""
-    _MARK_DELIVERED.run(
-        db, [{"task_id": task_id, "proof": proofs[task_id]} for task_id in sorted(proofs)]
-    )
-    delete_finished(db.conn, proofs)
+    finish(db, _MARK_DELIVERED, [{"task_id": id, "proof": proofs[id]} for id in sorted(proofs)])
+
+
+def finish(db: AppConnection, marking: BulkStatement, rows: Sequence[Values]) -> set[UUID]:
+    """Move tasks with a statement from ``prepare_marking``, and return the ids of those that it has marked.
+
+    On PostgreSQL, this is one statement.
+    """
+    ids = [row["task_id"] for row in rows]
+    if rows and is_postgres(db.conn.dialect):
+        deletion = WriteStep(_DELETE_FINISHED, [{"ids": ids}])
+        return run_for_written(db, WriteStep(marking, rows), deletion)
+    marked_ids = {row.task_id for row in marking.run_returning(db, rows)}
+    delete_finished(db.conn, ids)
+    return marked_ids
 
 
 def cancel(db: AppConnection, task_ids: Collection[UUID], *, why: str) -> int:
@@ -60,10 +81,8 @@ def cancel(db: AppConnection, task_ids: Collection[UUID], *, why: str) -> int:
     count = 0
     why = to_storable(why[:1000])
     for page in pages_of(task_ids):
-        count += _MARK_CANCELLED.run(
-            db, [{"task_id": task_id, "last_error": why} for task_id in page]
-        )
-        delete_finished(db.conn, page)
+        rows = [{"task_id": task_id, "last_error": why} for task_id in page]
+        count += len(finish(db, _MARK_CANCELLED, rows))
     return count
 
 
@@ -73,15 +92,14 @@ def delete_finished(conn: Connection, task_ids: Collection[UUID]) -> int:
 
 
 def find_done(
-    conn: Connection, task_ids: Collection[UUID], *, until_us: int = 1 << 62
+    conn: Connection, task_ids: Collection[UUID], *, token: UUID | None = None
 ) -> list[UUID]:
-    """Return those of the tasks that were marked as done, by default at any time."""
-    # The concatenation and the addition keep the planner on the primary key.
-    is_done = (
-        finished_tasks.c.state.concat("") == "done",
-        finished_tasks.c.finished_at + 0 <= until_us,
-    )
-    return find_ids(conn, select(finished_tasks.c.task_id).where(*is_done), task_ids)
+    """Return those of the tasks that were marked as done, by default under any lease."""
+    # The concatenation keeps the planner on the primary key.
+    query = select(finished_tasks.c.task_id).where(finished_tasks.c.state.concat("") == "done")
+    if token is not None:
+        query = query.where(finished_tasks.c.done_token == token)
+    return find_ids(conn, query, task_ids)
 
 
 def reopen(db: AppConnection, row: TaskRow) -> None:
@@ -109,7 +127,7 @@ def reopen(db: AppConnection, row: TaskRow) -> None:
     db.conn.execute(delete(finished_tasks).where(is_task))
 
 
-def _prepare_marking(
+def prepare_marking(
     state: str, condition: Callable[[StatementParts], ColumnElement[bool]], **types: Any
 ) -> BulkStatement:
     """Return the statement that copies tasks to ``finished_tasks``. ``types`` may name its columns."""
@@ -121,24 +139,24 @@ def _prepare_marking(
         rows = rows.where(parts.has_id(tasks.c.task_id, "task_id"), condition(parts))
         insert = (postgresql if parts.is_postgres else sqlite).insert(finished_tasks)
         names = [*values, "state", "finished_at"]
-        return insert.from_select(names, rows.with_for_update(of=tasks)).on_conflict_do_nothing()
+        copy = insert.from_select(names, rows.with_for_update(of=tasks))
+        return copy.on_conflict_do_nothing().returning(finished_tasks.c.task_id)
 
     return BulkStatement(build, task_id=ID, **types)
 
 
-_MARK_DONE: Final = _prepare_marking(
-    "done", lambda parts: tasks.c.lease_token == parts["token"], token=ID
+_MARK_DONE: Final = prepare_marking(
+    "done", lambda parts: tasks.c.lease_token == parts["done_token"], done_token=ID
 )
-_MARK_RETURNED: Final = _prepare_marking("done", lambda _: IS_TASK)
-_MARK_DELIVERED: Final = _prepare_marking("done", lambda _: IS_QUEUED, proof=TEXT)
-_MARK_CANCELLED: Final = _prepare_marking(
+_MARK_RETURNED: Final = prepare_marking("done", lambda _: IS_TASK)
+_MARK_DELIVERED: Final = prepare_marking("done", lambda _: IS_QUEUED, proof=TEXT)
+_MARK_CANCELLED: Final = prepare_marking(
     "cancelled", lambda _: IS_TASK & ~tasks.c.is_started, last_error=PAYLOAD_TEXT
 )
 _DELETE_FINISHED: Final = Prepared(
     lambda parts: delete(tasks).where(
         parts.among(tasks.c.task_id, "ids"),
-        # OFFSET keeps PostgreSQL from turning the lookup into a join.
-        select(1).where(has_key(finished_tasks, tasks.c)).offset(literal_column("0")).exists(),
+        or_(*parts.if_written(tasks.c.task_id), exists_by_index(has_key(finished_tasks, tasks.c))),
     )
 )
 

@@ -12,11 +12,13 @@ import json
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Final, NamedTuple
 
-from sqlalchemy import ColumnElement, Connection, delete, func, or_, select, update
+from sqlalchemy import ColumnElement, Connection, any_, cast, delete, func, or_, select, update
+from sqlalchemy.dialects.postgresql import JSONB
 
 from landed.base.tenants import unscoped
 from landed.db.connections.dialects import insert_into
 from landed.db.schema.tables import functions
+from landed.db.statements import FLAG, StatementParts, exists_by_index
 
 # --- Subscriptions
 
@@ -52,6 +54,24 @@ def select_subscribers(topic: ColumnElement[str]) -> ColumnElement[Sequence[str]
     """Return a PostgreSQL expression for the names that subscribe to a topic, in all releases."""
     names = select(functions.c.function).where(functions.c.topic == topic)
     return func.array(names.correlate_except(functions).scalar_subquery())
+
+
+def encode_local(subscribers: Iterable[tuple[str, Collection[str]]]) -> str:
+    """Encode topics, each with this process's subscribers, as the parameter of ``are_all_local``."""
+    by_topic: dict[str, list[str]] = {}
+    for topic, names in subscribers:
+        by_topic[topic] = [name for name in by_topic.get(topic, names) if name in names]
+    return json.dumps(by_topic, ensure_ascii=False)
+
+
+def are_all_local(parts: StatementParts) -> ColumnElement[bool]:
+    """Return the PostgreSQL condition that the shared parameter ``local`` lacks no subscriber of its topics."""
+    local = cast(parts.shared("local"), JSONB)
+    topics = func.array(select(func.jsonb_object_keys(local)).scalar_subquery())
+    is_local = func.jsonb_exists(
+        local.op("->")(functions.c.topic), functions.c.function, type_=FLAG
+    )
+    return ~exists_by_index(functions.c.topic == any_(topics), ~is_local)
 
 
 def register(conn: Connection, subscriptions: Iterable[Subscription]) -> None:

@@ -192,10 +192,15 @@ def add(db: AppConnection, new_tasks: Sequence[NewTask], *others: WriteStep) -> 
 
     ``others`` are further writes to execute with them, all in one statement on PostgreSQL.
     """
-    rows = _build_rows(db, new_tasks)
+    step = add_step(db, new_tasks)
+    run_steps(db, *others, step)
+    return [row["task_id"] for row in step.rows]
+
+
+def add_step(db: AppConnection, new_tasks: Sequence[NewTask]) -> WriteStep:
+    """Return the write of ``add``. In ``run_for_written``, it stores only the tasks of written causes."""
     needs_numbers = any(task.order_domain == FIRST_ATTEMPTS for task in new_tasks)
-    run_steps(db, *others, WriteStep(_ADD_NUMBERED if needs_numbers else _ADD, rows))
-    return [row["task_id"] for row in rows]
+    return WriteStep(_ADD_NUMBERED if needs_numbers else _ADD, _build_rows(db, new_tasks))
 
 
 def add_once(db: AppConnection, task: NewTask) -> bool:
@@ -335,6 +340,7 @@ def _build_add(parts: StatementParts, *conditions: ColumnElement[bool], **values
     return parts.insert(
         tasks,
         *conditions,
+        *parts.if_written(parts["cause_id"]),
         state=literal_column("'queued'"),
         created_at=parts.now,
         not_before=func.coalesce(parts["due_us"], parts.now + parts["delay_us"]),

@@ -100,9 +100,13 @@ ALTER TABLE landed.landed_tasks ADD COLUMN ending TEXT;
 
 ALTER TABLE landed.landed_finished_tasks ADD COLUMN enqueued_by UUID;
 
+ALTER TABLE landed.landed_finished_tasks ADD COLUMN done_token UUID;
+
 ALTER TABLE landed.landed_attempts ADD COLUMN is_ended_by_read BOOLEAN DEFAULT false NOT NULL;
 
 ALTER TABLE landed.landed_attempts ADD COLUMN ending TEXT;
+
+ALTER TABLE landed.landed_attempts ADD COLUMN start_token UUID;
 
 -- A job's cause was part of its origin, as "cause:ID".
 UPDATE landed.landed_tasks SET enqueued_by = substr(origin, 7)::uuid, origin = 'live' WHERE substr(origin, 1, 6) = 'cause:';
@@ -340,8 +344,8 @@ BEGIN
   ELSE
     PERFORM FROM landed.landed_tasks t WHERE t.task_id = task AND t.lease_token = token FOR UPDATE;
   END IF;
-  INSERT INTO landed.landed_finished_tasks (task_id, created_at, not_before, delay_us, attempts, lost_workers, order_seq, cause_id, kind, function, key, type, body, arguments_digest, cause_digest, enqueued_by, order_key, origin, tenant, state, finished_at)
-  SELECT task_id, created_at, not_before, delay_us, attempts, lost_workers, order_seq, cause_id, kind, function, key, type, body, arguments_digest, cause_digest, enqueued_by, order_key, origin, tenant, 'done', now_us
+  INSERT INTO landed.landed_finished_tasks (task_id, created_at, not_before, delay_us, attempts, lost_workers, order_seq, cause_id, kind, function, key, type, body, arguments_digest, cause_digest, enqueued_by, order_key, origin, tenant, state, finished_at, done_token)
+  SELECT task_id, created_at, not_before, delay_us, attempts, lost_workers, order_seq, cause_id, kind, function, key, type, body, arguments_digest, cause_digest, enqueued_by, order_key, origin, tenant, 'done', now_us, token
   FROM landed.landed_tasks t WHERE t.task_id = task AND t.lease_token = token
   ON CONFLICT DO NOTHING;
   RETURN FOUND;
@@ -364,8 +368,8 @@ BEGIN
       WHERE t.task_id = ANY (ids) AND t.lease_token = token FOR UPDATE SKIP LOCKED);
   END IF;
   WITH marked AS (
-    INSERT INTO landed.landed_finished_tasks (task_id, created_at, not_before, delay_us, attempts, lost_workers, order_seq, cause_id, kind, function, key, type, body, arguments_digest, cause_digest, enqueued_by, order_key, origin, tenant, state, finished_at)
-    SELECT task_id, created_at, not_before, delay_us, attempts, lost_workers, order_seq, cause_id, kind, function, key, type, body, arguments_digest, cause_digest, enqueued_by, order_key, origin, tenant, 'done', now_us
+    INSERT INTO landed.landed_finished_tasks (task_id, created_at, not_before, delay_us, attempts, lost_workers, order_seq, cause_id, kind, function, key, type, body, arguments_digest, cause_digest, enqueued_by, order_key, origin, tenant, state, finished_at, done_token)
+    SELECT task_id, created_at, not_before, delay_us, attempts, lost_workers, order_seq, cause_id, kind, function, key, type, body, arguments_digest, cause_digest, enqueued_by, order_key, origin, tenant, 'done', now_us, token
     FROM landed.landed_tasks t WHERE t.task_id = ANY (ids)
     ON CONFLICT DO NOTHING RETURNING task_id
   )

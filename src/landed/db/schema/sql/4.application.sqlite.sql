@@ -18,9 +18,13 @@ ALTER TABLE main.landed_tasks ADD COLUMN ending TEXT;
 
 ALTER TABLE main.landed_finished_tasks ADD COLUMN enqueued_by CHAR(32);
 
+ALTER TABLE main.landed_finished_tasks ADD COLUMN done_token CHAR(32);
+
 ALTER TABLE main.landed_attempts ADD COLUMN is_ended_by_read BOOLEAN DEFAULT 0 NOT NULL;
 
 ALTER TABLE main.landed_attempts ADD COLUMN ending TEXT;
+
+ALTER TABLE main.landed_attempts ADD COLUMN start_token CHAR(32);
 
 -- A job's cause was part of its origin, as "cause:ID".
 UPDATE main.landed_tasks SET enqueued_by = replace(substr(origin, 7), '-', ''), origin = 'live' WHERE substr(origin, 1, 6) = 'cause:';
