@@ -30,7 +30,8 @@ from landed.base.task_errors import RetryTransactionError
 from landed.db.connections.connection import AppConnection
 from landed.db.connections.database import Database
 from landed.db.connections.failures import is_outage
-from landed.jobs.execution.atomic_caller import AtomicCaller, Invocation, TaskTransaction
+from landed.jobs.execution.atomic_caller import AtomicCaller, Invocation
+from landed.jobs.execution.call_transactions import TaskTransaction
 from landed.jobs.execution.claim_policy import TaskClaimPolicy
 from landed.jobs.execution.diagnosis import (
     diagnose,
