@@ -1,14 +1,14 @@
-"""A shortcut for the queries that begin and end Landed's PostgreSQL transactions.
+"""Queries that share a message with ``BEGIN`` or ``COMMIT``, which saves a round trip each.
 
-psycopg sends ``BEGIN`` in a round trip of its own. It releases the GIL several times in each round trip, and
-each release can switch threads. One blocking call of libpq sends ``BEGIN`` with the query, and releases the
-GIL once. It prepares nothing, so it works behind a pooler. A deadline ends it by shutting its socket down.
+They bypass SQLAlchemy and the driver's cursors, so they are sent in this way only if the application has
+customized neither. Either way, a query is sent once, and SQLAlchemy handles its error. Nothing is prepared, so
+they work behind a pooler.
 
-The shortcut bypasses SQLAlchemy and psycopg's cursors, so it is taken only if the application has customized
-neither. Either way, a query is sent once, and SQLAlchemy handles its error.
+With psycopg, one blocking call of libpq sends the message. It releases the GIL once, where a cursor does so several
+times, and each release can switch threads. A deadline ends it by shutting its socket down.
+asyncpg returns only the number of such a message's rows.
 
-A backlog of ``def`` jobs runs 1.05 to 1.18 times as fast with it, depending on the machine:
-``python -m benchmarks.fast_paths direct_calls``.
+``python -m benchmarks.fast_paths direct_calls`` measures the gain.
 
 ``execute_on_cursor`` is a separate shortcut for the event log's commits, which bypasses only SQLAlchemy.
 """
@@ -23,11 +23,23 @@ from uuid import UUID
 from greenlet import getcurrent
 from sqlalchemy import ARRAY, BigInteger, Connection, TextualSelect, Uuid, bindparam, column, text
 from sqlalchemy.engine.default import DefaultDialect
+from sqlalchemy.exc import DisconnectionError
+from sqlalchemy.util import await_only
 
 from landed.db.connections.deadlines import restart_deadline
-from landed.db.connections.statement_hooks import check_statement, has_statement_listeners
+from landed.db.connections.failures import sqlstate_of
+from landed.db.connections.pools import replace_if_closed
+from landed.db.connections.statement_hooks import (
+    check_statement,
+    has_commit_listeners,
+    has_statement_listeners,
+)
 
-_KNOWN_PACKAGES: Final = ("psycopg", "django", "landed")
+_KNOWN_PACKAGES: Final = ("asyncpg", "psycopg", "django", "landed")
+_BEGIN: Final = {None: "BEGIN", "read_committed": "BEGIN ISOLATION LEVEL READ COMMITTED"}
+"""By a driver's isolation level."""
+_DIVISION_BY_ZERO: Final = "22012"
+_FAILED_TRANSACTION: Final = "25P02"
 _ARRAY_TYPES: Final[dict[type, Any]] = {list: ARRAY(Uuid), tuple: ARRAY(BigInteger)}
 
 Ids = UUID | list[UUID] | tuple[int, ...]
@@ -38,18 +50,60 @@ def query_text(conn: Connection, sql: str, **ids: Ids) -> str:
 
     ``ids`` are the values of its ``:name`` parameters. No name may be the beginning of another.
     """
-    if not _can_send_directly(conn):
+    if conn.dialect.is_async or not _can_send_directly(conn):
         kinds: dict[str, Any] = {name: type(value) for name, value in ids.items()}
         return str(conn.scalar(_build_query(sql, **kinds), ids))
     for name, value in ids.items():
         sql = sql.replace(f":{name}", _format_literal(value))
-    check_statement(conn, sql, None)
-    restart_deadline()
-    psycopg = conn.dialect.loaded_dbapi
+    result = _send(conn, sql)
+    text: bytes = result.get_value(0, 0)
+    driver: Any = conn.connection.dbapi_connection
+    return text.decode("ascii" if text.isascii() else driver.info.encoding)
+
+
+def try_begin(conn: Connection, query: str) -> bool:
+    """Begin the server's transaction with a query, and return whether that has a row.
+
+    Return ``False`` without sending anything if the connection does not allow that.
+    """
+    if not _can_send_directly(conn) or _is_in_transaction(conn):
+        return False
+    result = _send(conn, query)
+    return bool(result != "SELECT 0" if conn.dialect.is_async else result.ntuples)
+
+
+def can_commit(conn: Connection) -> bool:
+    """Return whether ``try_commit`` may follow a successful ``try_begin``."""
+    if not _can_send_directly(conn) or has_commit_listeners(conn):
+        return False
     try:
-        return _send(psycopg, conn.connection.dbapi_connection, sql)
-    except psycopg.Error as e:
-        _raise_through_sqlalchemy(conn, sql, e)
+        # If the server has ended the session, an ordinary statement shows that nothing was committed.
+        replace_if_closed(conn.connection.dbapi_connection)
+    except DisconnectionError:
+        return False
+    return _is_in_transaction(conn)
+
+
+def try_commit(conn: Connection, condition: str) -> bool:
+    """Commit the server's transaction if an SQL condition holds, and otherwise leave it as it is.
+
+    Return whether it has committed. SQLAlchemy's commit must follow, and then sends nothing.
+    """
+    _announce(conn, condition)
+    # Only an error keeps the rest of a message from running.
+    sql = f"SAVEPOINT landed; SELECT 1 / ({condition})::int; COMMIT"
+    try:
+        _call_driver(conn, sql)
+    except BaseException as e:  # noqa: BLE001  # raised again
+        state = sqlstate_of(e)
+        if state == _DIVISION_BY_ZERO and _is_in_transaction(conn):  # and not in a deferred trigger
+            _send(conn, "ROLLBACK TO landed")
+        elif state != _FAILED_TRANSACTION:
+            _raise_through_sqlalchemy(conn, sql, e)
+        return False
+    if conn.dialect.is_async:
+        _set_asyncpg_transaction(conn.connection.dbapi_connection, is_open=False)
+    return True
 
 
 @lru_cache(256)
@@ -65,15 +119,28 @@ def _build_query(sql: str, **kinds: type) -> TextualSelect:
 
 
 def _can_send_directly(conn: Connection) -> bool:
-    dialect = conn.dialect
+    if not conn.in_transaction() or conn.invalidated:
+        return False
+    dialect, driver = conn.dialect, conn.connection.dbapi_connection
+    if dialect.driver == "asyncpg":
+        is_supported = _is_plain_asyncpg(driver)
+    else:
+        is_psycopg = dialect.driver == "psycopg" and not dialect.is_async
+        is_supported = is_psycopg and _can_block() and _is_plain_psycopg(driver)
+    return is_supported and not has_statement_listeners(conn)
+
+
+def _is_plain_asyncpg(adapter: Any) -> bool:
+    """Return whether SQLAlchemy's adapter is idle, would begin with a plain ``BEGIN``, and has the names used here."""
+    driver = adapter.driver_connection
     return (
-        dialect.driver == "psycopg"
-        and not dialect.is_async
-        and _can_block()
-        and conn.in_transaction()
-        and not conn.invalidated
-        and not has_statement_listeners(conn)
-        and _has_default_behavior(conn.connection.dbapi_connection)
+        _is_known_class(driver.__class__)
+        and hasattr(driver, "_top_xact")
+        and hasattr(adapter, "_transaction")
+        and hasattr(adapter, "_execute_mutex")
+        and not adapter._execute_mutex.locked()
+        and adapter.isolation_level in _BEGIN
+        and not (adapter.readonly or adapter.deferrable)
     )
 
 
@@ -82,7 +149,7 @@ def _can_block() -> bool:
     return threading.current_thread() is not threading.main_thread() and getcurrent().parent is None
 
 
-def _has_default_behavior(driver: Any) -> bool:
+def _is_plain_psycopg(driver: Any) -> bool:
     """Return whether psycopg would begin with a plain ``BEGIN``, and call no code of the application."""
     return (
         _is_known_class(driver.__class__)
@@ -110,19 +177,67 @@ def _format_literal(value: Ids) -> str:
     return f"'{value.hex}'"
 
 
-def _send(psycopg: Any, driver: Any, sql: str) -> str:
-    """Run a query through libpq, preceded by ``BEGIN`` unless the transaction has begun."""
-    pgconn = driver.pgconn
-    status = pgconn.transaction_status
-    if status == psycopg.pq.TransactionStatus.ACTIVE:  # libpq would discard that command's result
+def _is_in_transaction(conn: Connection) -> bool:
+    """Return whether the server has an open transaction, which may have failed."""
+    driver: Any = conn.connection.driver_connection
+    if conn.dialect.is_async:
+        return bool(driver.is_in_transaction())
+    return bool(
+        driver.pgconn.transaction_status != conn.dialect.loaded_dbapi.pq.TransactionStatus.IDLE
+    )
+
+
+def _announce(conn: Connection, sql: str) -> None:
+    check_statement(conn, sql, None)
+    restart_deadline()
+
+
+def _send(conn: Connection, sql: str) -> Any:
+    """Run a query, preceded by ``BEGIN`` unless the transaction has begun. Return the driver's result."""
+    _announce(conn, sql)
+    message = sql
+    if not _is_in_transaction(conn):
+        adapter: Any = conn.connection.dbapi_connection
+        message = f"{_BEGIN[adapter.isolation_level]}; {sql}"
+        if conn.dialect.is_async:
+            _set_asyncpg_transaction(adapter, is_open=True)
+    try:
+        return _call_driver(conn, message)
+    except BaseException as e:  # noqa: BLE001  # raised again
+        _raise_through_sqlalchemy(conn, sql, e)
+
+
+def _set_asyncpg_transaction(adapter: Any, *, is_open: bool) -> None:
+    """Make asyncpg and SQLAlchemy's adapter treat a transaction as their own, or as ended.
+
+    Without that, asyncpg would reject the function's cursors and savepoints.
+    """
+    driver = adapter.driver_connection
+    transaction = None
+    if is_open:
+        transaction = driver.transaction(isolation=adapter.isolation_level)
+        transaction._state = type(transaction._state).STARTED
+    driver._top_xact = adapter._transaction = transaction
+    if hasattr(adapter, "_started"):  # before SQLAlchemy 2.1
+        adapter._started = is_open
+
+
+def _call_driver(conn: Connection, sql: str) -> Any:
+    """Send one message, and return asyncpg's status or libpq's result of its last statement."""
+    driver: Any = conn.connection.dbapi_connection
+    if conn.dialect.is_async:
+        try:
+            return await_only(driver.driver_connection.execute(sql))
+        except Exception as e:  # noqa: BLE001  # converted to an error of the DBAPI
+            driver._handle_exception(e)
+    psycopg = conn.dialect.loaded_dbapi
+    if driver.pgconn.transaction_status == psycopg.pq.TransactionStatus.ACTIVE:
+        # libpq would discard that command's result.
         raise psycopg.OperationalError("another command is already in progress")
-    if status == psycopg.pq.TransactionStatus.IDLE:
-        sql = f"BEGIN; {sql}"
-    result = pgconn.exec_(sql.encode("ascii"))
-    if result.status != psycopg.pq.ExecStatus.TUPLES_OK:
+    result = driver.pgconn.exec_(sql.encode("ascii"))
+    if result.status not in (psycopg.pq.ExecStatus.TUPLES_OK, psycopg.pq.ExecStatus.COMMAND_OK):
         raise _build_error(psycopg, result, "utf-8" if driver.closed else driver.info.encoding)
-    value: bytes = result.get_value(0, 0)
-    return value.decode("ascii" if value.isascii() else driver.info.encoding)
+    return result
 
 
 def _build_error(psycopg: Any, result: Any, encoding: str) -> Exception:
@@ -139,11 +254,16 @@ def _build_error(psycopg: Any, result: Any, encoding: str) -> Exception:
     return error
 
 
-def _raise_through_sqlalchemy(conn: Connection, sql: str, error: Exception) -> NoReturn:
+def _raise_through_sqlalchemy(conn: Connection, sql: str, error: BaseException) -> NoReturn:
     """Make SQLAlchemy wrap an error, call the ``handle_error`` listeners, and discard a lost connection.
 
     It does so only while it executes a statement. A parameter raises the error, so nothing is sent.
     """
+    if not isinstance(
+        error, conn.dialect.loaded_dbapi.Error
+    ):  # a cancellation, or a socket's error
+        conn.invalidate()
+        raise error
 
     def fail() -> NoReturn:
         raise error

@@ -16,6 +16,7 @@ from weakref import WeakKeyDictionary, WeakSet
 
 from sqlalchemy import Connection, Dialect, Engine, event
 from sqlalchemy.engine import ExceptionContext
+from sqlalchemy.engine.default import DefaultDialect
 
 from landed.base.forks import PerProcess
 from landed.db.connections.connection import change_listener
@@ -33,6 +34,7 @@ class _Check(NamedTuple):
 
 _RESTARTS: Final = "landed_restarts_deadline"
 """The execution option of Landed's own engines, whose deadlines apply to each statement."""
+_DO_COMMIT: Final = DefaultDialect.do_commit
 _PREPARING: Final = PerProcess(threading.Lock)
 _DIALECTS: Final[WeakSet[Dialect]] = WeakSet()
 _WITH_EVENTS: Final[WeakSet[Engine | Connection]] = WeakSet()
@@ -92,15 +94,27 @@ def check_statement(conn: Connection, statement: str, parameters: Any) -> None:
 
 def has_statement_listeners(conn: Connection) -> bool:
     """Return whether the application listens to the statements of a connection."""
+    if len(conn.dialect.dispatch.do_execute) > 1:
+        return True
+    if not (conn._has_events or conn.engine._has_events):  # reading `dispatch` is slow
+        return False
     events = conn.dispatch
     listeners = (
         *events.before_execute,
         *events.before_cursor_execute,
-        *conn.dialect.dispatch.do_execute,
         *events.after_cursor_execute,
         *events.after_execute,
     )
-    return listeners not in ((_on_execute,), (_on_cursor_execute, _on_execute))
+    return listeners not in ((), (_on_cursor_execute,))
+
+
+def has_commit_listeners(conn: Connection) -> bool:
+    """Return whether the application or a test has code that must run before a connection's commit."""
+    commit = conn.dialect.do_commit
+    if not isinstance(commit, _CheckedCommit) or commit.is_replaced():
+        return True
+    has_events = conn._has_events or conn.engine._has_events
+    return has_events and tuple(conn.dispatch.commit) not in ((), (_on_commit,))
 
 
 def _has_earlier_listeners(engine: Engine) -> bool:
@@ -154,6 +168,10 @@ class _CheckedCommit:
     def __init__(self, dialect: Dialect) -> None:
         self._dialect = dialect
         self._replaced = vars(dialect).get("do_commit")
+
+    def is_replaced(self) -> bool:
+        """Return whether it calls anything but SQLAlchemy's own method."""
+        return self._replaced is not None or type(self._dialect).do_commit is not _DO_COMMIT
 
     def __call__(self, dbapi_connection: Any) -> None:
         for check in _CHECKS.get(dbapi_connection, ()):

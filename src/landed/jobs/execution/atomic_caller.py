@@ -215,10 +215,15 @@ def _call_function(invocation: Invocation, function: Callable[[Any], object]) ->
 def _finish_transaction(
     invocation: Invocation, transaction: CallTransaction, on_event: EventCallback
 ) -> None:
-    transaction.finish()
+    if not (can_commit := transaction.can_commit()):
+        transaction.finish()
     invocation.is_committing = True
     if invocation.has_started:
         on_event("crash_point", {"point": "before_handler_commit"})
+    if can_commit and not transaction.try_commit():
+        invocation.is_committing = False
+        transaction.finish()
+        invocation.is_committing = True
 
 
 class _Cancellation:
@@ -290,16 +295,17 @@ async def run_async_function(
     function: Any = invocation.registration.function
     session: AsyncSession = function.sessions()
     outer: OuterTransaction | None = None
+    is_closed = False
     loop = asyncio.get_running_loop()
 
-    # One greenlet for the transaction and one for its end, because starting a greenlet is slow.
+    # A success needs only this greenlet, because starting one is slow.
     def transact(sync_session: Session) -> bool:
         def finish() -> None:
             timeout.reschedule(loop.time() + deadline.seconds + _GRACE_S)
             deadline.restart()
             _finish_transaction(invocation, transaction, on_event)
 
-        nonlocal outer
+        nonlocal outer, is_closed
         if spares is not None:
             spares.refill_pool()
         outer = OuterTransaction(sync_session)
@@ -316,6 +322,9 @@ async def run_async_function(
         else:
             finish()
             outer.commit()
+        timeout.reschedule(None)
+        is_closed = True
+        _close(session, outer, spares)
         return must_call
 
     with Deadline(function.sessions.kw["bind"].sync_engine.engine) as deadline:
@@ -337,8 +346,11 @@ async def run_async_function(
                 f"the database failed: {e!r}", is_outcome_known=not invocation.is_committing
             ) from e
         finally:
-            # Shielded from the worker's shutdown, so that the connection returns to the application's pool.
-            await asyncio.shield(loop.create_task(greenlet_spawn(_close, session, outer, spares)))
+            if not is_closed:
+                # Shielded from the worker's shutdown, so that the connection returns to the application's pool.
+                await asyncio.shield(
+                    loop.create_task(greenlet_spawn(_close, session, outer, spares))
+                )
 
 
 def _close(
@@ -403,8 +415,8 @@ class Invocation:
     """The deadline of the function's connection, once the function has started."""
     tx: Tx | None = None
     """The function's transaction, once the function has started."""
-    marked_at_us: int | None = None
-    """The database's time of the task's mark, in the last transaction that started the function."""
+    was_called: bool = False
+    """Whether any transaction has started the function. ``has_started`` is about the latest one."""
     is_committing: bool = False
     """Whether only the commit remains, so that a failure may have an unknown outcome."""
     probe: asyncio.Future[bool] | None = None
@@ -432,7 +444,7 @@ class Invocation:
         self.due_s = self.began_s + self.timeout_s
         self.has_started = transaction.begin(self.timeout_s)
         if self.has_started:
-            self.marked_at_us = transaction.marked_at_us
+            self.was_called = True
             self.call = transaction.prepare_call(self.call, is_repeated=is_repeated)
             if (deadline := current_deadline()) is not None:
                 deadline.extend(self.timeout_s)

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import re
+import time
 from abc import ABC, abstractmethod
-from functools import cache
 from typing import Any, Final
 from uuid import UUID
 
@@ -13,7 +14,7 @@ from sqlalchemy import text
 
 from landed.base.task_errors import MisuseError
 from landed.db.connections.connection import DATABASE_CLOCK, DURABLE, AppConnection
-from landed.db.connections.direct import query_text
+from landed.db.connections.direct import can_commit, query_text, try_begin, try_commit
 from landed.db.connections.failures import is_postgres
 from landed.incidents import store as incidents
 from landed.jobs.execution.loaded_task import LoadedTask, TaskCall, merge_calls
@@ -21,23 +22,29 @@ from landed.queue.store import completion
 
 _SETTINGS: Final = ("role", "search_path")
 _CURRENT: Final = ", ".join(
-    [
-        *(f"pg_catalog.current_setting('{name}')" for name in _SETTINGS),
-        "pg_catalog.date_part('epoch', pg_catalog.now())",
-    ]
+    f"pg_catalog.current_setting('{name}')" for name in (*_SETTINGS, "synchronous_commit")
 )
-"""The settings, and the time at which the transaction began."""
-_READ_SETTINGS: Final = f"SELECT pg_catalog.json_build_array({_CURRENT}, {DURABLE})::text"
+"""The settings that ``landed_configure`` returns."""
+_HAS_BEGUN: Final = "pg_catalog.current_setting('landed.has_begun', true)"
+"""It is empty in another transaction, after a commit or a rollback that has bypassed SQLAlchemy."""
+_READ_SETTINGS: Final = (
+    f"SELECT pg_catalog.json_build_array({_CURRENT}, {_HAS_BEGUN}, {DURABLE})::text"
+)
 """Reads the settings, and makes the commit durable."""
-_WITH_TIME: Final = f"pg_catalog.json_build_array({{}}, {DATABASE_CLOCK})"
-_MARK_TASK: Final = _WITH_TIME.format(f"landed.landed_begin(:task, :token, {DATABASE_CLOCK})")
-_MARK_BATCH: Final = _WITH_TIME.format(
-    f"landed.landed_begin_batch(:tasks, :token, {DATABASE_CLOCK})"
-)
+_MARK_TASK: Final = f"landed.landed_begin(:task, :token, {DATABASE_CLOCK})"
+_MARK_BATCH: Final = f"landed.landed_begin_batch(:tasks, :token, {DATABASE_CLOCK})"
+_LITERAL: Final = re.compile(r'[\w$", -]+', re.ASCII)
+"""Text that can stand between quotes in SQL as it is."""
+_SHORT_S: Final = 1.0
+"""A longer function gains nothing from sharing a round trip."""
 _WRITE_SETTINGS: Final = text(
     "SELECT pg_catalog.set_config('role', :role, :is_local) AS role,"
     " pg_catalog.set_config('search_path', :search_path, :is_local) AS search_path"
 )
+
+
+type UsualSettings = dict[str, tuple[str, ...] | None]
+"""The values of ``_CURRENT`` with which each function's transactions begin and end, or ``None`` if they have differed."""
 
 
 class CallTransaction(ABC):
@@ -50,12 +57,12 @@ class CallTransaction(ABC):
 
     def __init__(self, db: AppConnection) -> None:
         self._db = db
-        self._initial_settings: dict[str, str] = {}
-        self._began_at_s: float | None = None
+        self._initial_settings: tuple[str, ...] = ()
+        """The values of ``_CURRENT``."""
         self._is_new_transaction = False
         """Whether the connection is in another transaction, after a commit or rollback that bypassed SQLAlchemy."""
-        self.marked_at_us: int | None = None
-        """The database's time just after ``begin`` has marked tasks as finished."""
+        self._is_unchanged = False
+        """Whether ``finish`` has found the transaction and its settings as they began."""
 
     @abstractmethod
     def begin(self, timeout_s: float) -> bool:
@@ -79,11 +86,21 @@ class CallTransaction(ABC):
         if not is_postgres(conn.dialect):
             return None
         # In a test's transaction, timeouts would outlast the function.
-        timeout_ms = None if conn.in_nested_transaction() else max(1, int(timeout_s * 1000))
-        values = json.decode(query_text(conn, _build_first_query(timeout_ms, mark), **ids))
-        self._initial_settings = dict(zip(_SETTINGS, values, strict=False))
-        self._began_at_s = values[len(_SETTINGS)]
-        return values[-1]
+        timeout = "NULL" if conn.in_nested_transaction() else _format_timeout(timeout_s)
+        query = (
+            f"SELECT pg_catalog.json_build_array(landed.landed_configure({timeout}), {mark})::text"
+        )
+        settings, value = json.decode(query_text(conn, query, **ids))
+        self._initial_settings = tuple(settings)
+        return value
+
+    def can_commit(self) -> bool:
+        """Return whether to call ``try_commit`` before ``finish``."""
+        return False
+
+    def try_commit(self) -> bool:
+        """Commit in one round trip, and return ``False`` instead if ``finish`` has work to do."""
+        return False
 
     def finish(self) -> None:
         """Complete the bookkeeping after the function has returned.
@@ -91,13 +108,18 @@ class CallTransaction(ABC):
         This fails if the function left the transaction unusable.
         """
         conn = self._db.conn
-        values = json.decode(query_text(conn, _READ_SETTINGS)) if is_postgres(conn.dialect) else ()
-        current = dict(zip(_SETTINGS, values, strict=False))
-        self._is_new_transaction = bool(values) and values[len(_SETTINGS)] != self._began_at_s
-        if current == self._initial_settings:
+        if not is_postgres(conn.dialect):
             self._complete()
             return
-        conn.execute(_WRITE_SETTINGS, {**self._initial_settings, "is_local": False})
+        *values, has_begun, _ = json.decode(query_text(conn, _READ_SETTINGS))
+        self._is_new_transaction = not has_begun
+        self._is_unchanged = bool(has_begun) and tuple(values) == self._initial_settings
+        initial = dict(zip(_SETTINGS, self._initial_settings, strict=False))
+        current = dict(zip(_SETTINGS, values, strict=False))
+        if current == initial:
+            self._complete()
+            return
+        conn.execute(_WRITE_SETTINGS, {**initial, "is_local": False})
         self._complete()
         conn.execute(_WRITE_SETTINGS, {**current, "is_local": True})
 
@@ -105,27 +127,30 @@ class CallTransaction(ABC):
         """Write what must follow the function, with Landed's own role."""
 
 
-@cache
-def _build_first_query(timeout_ms: int | None, mark: str) -> str:
-    """Build a query for a JSON array that starts with the settings and ends with the value of ``mark``."""
-    names = ("statement_timeout", "idle_in_transaction_session_timeout") if timeout_ms else ()
-    timeouts = [f"pg_catalog.set_config('{name}', '{timeout_ms}', true)" for name in names]
-    return f"SELECT pg_catalog.json_build_array({', '.join([_CURRENT, *timeouts, mark])})::text"
+def _format_timeout(timeout_s: float) -> str:
+    return f"'{max(1, int(timeout_s * 1000))}'"
 
 
 class TaskTransaction(CallTransaction):
     """The writes that mark tasks as done, committed together with the function's changes.
 
+    Most functions change no setting. Once a function has shown that, its mark shares a round trip with ``BEGIN``,
+    and its final check shares one with ``COMMIT``. Both then only compare the settings with the usual ones.
+
     Args:
         batch: One task, or several of one claim. ``begin`` removes those that it cannot mark.
+        usual: The worker's record of its functions' settings.
         db: The function's connection.
     """
 
-    def __init__(self, batch: list[LoadedTask], db: AppConnection) -> None:
+    def __init__(self, batch: list[LoadedTask], usual: UsualSettings, db: AppConnection) -> None:
         super().__init__(db)
         self._batch = batch
+        self._usual = usual
         self._is_deleted_by_trigger = False
         """Whether the trigger ``landed_end`` deletes the tasks' rows at the commit."""
+        self._commit_until_s = 0.0
+        """The monotonic time until which ``try_commit`` applies."""
 
     def begin(self, timeout_s: float) -> bool:
         """Record the tasks as finished in the open transaction, before the function runs.
@@ -137,22 +162,44 @@ class TaskTransaction(CallTransaction):
         token = self._batch[0].claim.token
         ids = self._task_ids()
         if not is_postgres(db.conn.dialect):
-            is_marked = completion.mark_done(db, ids[0], token)
-            self.marked_at_us = db.context.now_us()
-            return is_marked
+            return completion.mark_done(db, ids[0], token)
         is_test = db.conn.in_nested_transaction()  # such a transaction never commits
         if len(ids) == 1:
-            marked, self.marked_at_us = self.configure(
-                timeout_s, _MARK_TASK, task=ids[0], token=token
-            )
+            is_begun = not is_test and self._try_begin(timeout_s)
+            marked = is_begun or self.configure(timeout_s, _MARK_TASK, task=ids[0], token=token)
         else:
-            marked, self.marked_at_us = self.configure(
-                timeout_s, _MARK_BATCH, tasks=ids, token=token
-            )
+            marked = self.configure(timeout_s, _MARK_BATCH, tasks=ids, token=token)
             if marked := set(marked or ()):
                 self._batch[:] = [task for task in self._batch if str(task.row.task_id) in marked]
         self._is_deleted_by_trigger = bool(marked) and not is_test
         return bool(marked)
+
+    def _try_begin(self, timeout_s: float) -> bool:
+        """Begin with the mark in one round trip, and return whether that has marked the task."""
+        task = self._batch[0]
+        settings = self._usual.get(task.registration.name)
+        if (
+            settings is None or task.row.last_error is not None
+        ):  # which may have an incident to close
+            return False
+        ids = f"'{task.row.task_id.hex}', '{task.claim.token.hex}'"
+        arguments = f"{ids}, {_format_timeout(timeout_s)}, '{'/'.join(settings)}'"
+        if not try_begin(self._db.conn, f"SELECT WHERE landed.landed_start({arguments})"):
+            return False
+        self._initial_settings = settings
+        # Nearer its timeout, the server may end the session, which must not look like a lost commit.
+        self._commit_until_s = time.monotonic() + min(_SHORT_S, timeout_s / 2)
+        return True
+
+    def can_commit(self) -> bool:
+        """Return whether the transaction began in one round trip, and may end in one."""
+        return time.monotonic() < self._commit_until_s and can_commit(self._db.conn)
+
+    def try_commit(self) -> bool:
+        """Commit if this is still the marked transaction, with the usual settings."""
+        expected = "/".join([*self._initial_settings, "on"])
+        condition = f"pg_catalog.concat_ws('/', {_CURRENT}, {_HAS_BEGUN}) = '{expected}'"
+        return try_commit(self._db.conn, condition)
 
     def prepare_call(self, previous: TaskCall, *, is_repeated: bool) -> TaskCall:
         """Return the call for the marked tasks. A repeated one decodes its arguments again."""
@@ -166,11 +213,11 @@ class TaskTransaction(CallTransaction):
 
     def _complete(self) -> None:
         """Delete the tasks' rows unless the trigger ``landed_end`` does so, and close their incidents."""
+        if self._is_deleted_by_trigger:
+            self._remember_settings()
         if self._is_new_transaction and self._is_deleted_by_trigger:
-            assert self.marked_at_us is not None
-            if not completion.find_done(
-                self._db.conn, self._task_ids(), until_us=self.marked_at_us
-            ):
+            token = self._batch[0].claim.token
+            if not completion.find_done(self._db.conn, self._task_ids(), token=token):
                 raise MisuseError(
                     "The function rolled back on the driver's connection or in SQL, so nothing is saved. "
                     "Remove that rollback, or pass atomic=False."
@@ -182,6 +229,13 @@ class TaskTransaction(CallTransaction):
         # A task that has failed before runs alone, so only the first task can have incidents.
         if is_finished and self._batch[0].row.last_error is not None:
             incidents.close_subjects(self._db, self._task_ids())
+
+    def _remember_settings(self) -> None:
+        name, settings = self._batch[0].registration.name, self._initial_settings
+        is_durable = settings[-1] not in ("off", "local")
+        is_usual = self._is_unchanged and is_durable and all(map(_LITERAL.fullmatch, settings))
+        if not is_usual or self._usual.setdefault(name, settings) != settings:
+            self._usual[name] = None
 
     def _task_ids(self) -> list[UUID]:
         return [task.row.task_id for task in self._batch]

@@ -59,15 +59,11 @@ async def has_committed_early(
     database: Database, invocation: Invocation, batch: list[LoadedTask], error: BaseException
 ) -> bool:
     """Return whether a failed function has committed by itself, and so finished its tasks."""
-    marked_at_us = invocation.marked_at_us
-    if marked_at_us is None or invocation.may_have_committed(error):
+    if not invocation.was_called or invocation.may_have_committed(error):
         return False
-    # Another worker's mark would be later than `marked_at_us`, so only this call's is found.
-    ids = [task.row.task_id for task in batch]
+    ids, token = [task.row.task_id for task in batch], batch[0].claim.token
     try:
-        done_ids = await database.read(
-            lambda db: completion.find_done(db.conn, ids, until_us=marked_at_us)
-        )
+        done_ids = await database.read(lambda db: completion.find_done(db.conn, ids, token=token))
     except StorageError:
         return False
     # An overdue thread may have reached Landed's commit meanwhile.

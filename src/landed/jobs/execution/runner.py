@@ -31,7 +31,7 @@ from landed.db.connections.connection import AppConnection
 from landed.db.connections.database import Database
 from landed.db.connections.failures import is_outage
 from landed.jobs.execution.atomic_caller import AtomicCaller, Invocation
-from landed.jobs.execution.call_transactions import TaskTransaction
+from landed.jobs.execution.call_transactions import TaskTransaction, UsualSettings
 from landed.jobs.execution.claim_policy import TaskClaimPolicy
 from landed.jobs.execution.diagnosis import (
     diagnose,
@@ -152,6 +152,7 @@ class TaskRunner:
         self.on_timeout_change: Notify = notify_noop
         self._registry = registry
         self._invocations: dict[Invocation, list[LoadedTask]] = {}
+        self._usual_settings: UsualSettings = {}
         self._spares = SpareConnections()
         self._caller = AtomicCaller(
             database, self._slot_threads, on_event=on_event, spares=self._spares
@@ -324,7 +325,7 @@ class TaskRunner:
         if registration.limits.batch is not None:
             # A placeholder. The real batch is built once its tasks are marked as finished.
             call = merge_calls(registration, [first.call], [None])
-        create_transaction = partial(TaskTransaction, batch)
+        create_transaction = partial(TaskTransaction, batch, self._usual_settings)
         traced = partial(first.traced, batch)
         outer_context = nullcontext if _is_async(registration) else self._registry.thread_context
         around = partial(scope.enter, outer_context)

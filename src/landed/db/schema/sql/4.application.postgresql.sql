@@ -378,6 +378,38 @@ BEGIN
 END
 $$;
 
+-- Set the timeouts of a function's transaction, unless they are null. Return the settings with which it begins.
+CREATE OR REPLACE FUNCTION landed.landed_configure(timeout_ms text) RETURNS text[]
+LANGUAGE plpgsql
+AS $$
+DECLARE
+  ignored text := pg_catalog.set_config('landed.has_begun', 'on', true);
+BEGIN
+  IF timeout_ms IS NOT NULL THEN
+    ignored := pg_catalog.set_config('statement_timeout', timeout_ms, true);
+    ignored := pg_catalog.set_config('idle_in_transaction_session_timeout', timeout_ms, true);
+  END IF;
+  RETURN ARRAY[
+    pg_catalog.current_setting('role'), pg_catalog.current_setting('search_path'),
+    pg_catalog.current_setting('synchronous_commit')
+  ];
+END
+$$;
+
+-- Configure and begin a task's transaction if it has the expected settings. A call of this is cheap to plan.
+CREATE OR REPLACE FUNCTION landed.landed_start(task uuid, token uuid, timeout_ms text, expected text) RETURNS boolean
+LANGUAGE plpgsql
+AS $$
+BEGIN
+  RETURN CASE WHEN pg_catalog.array_to_string(landed.landed_configure(timeout_ms), '/') = expected
+    THEN landed.landed_begin(task, token, (extract(epoch FROM pg_catalog.clock_timestamp()) * 1000000)::bigint) END;
+END
+$$;
+
+SELECT landed.landed_copy_grants('FUNCTION', 'landed.landed_begin', 'landed.landed_configure');
+
+SELECT landed.landed_copy_grants('FUNCTION', 'landed.landed_begin', 'landed.landed_start');
+
 -- A generated migration that would drop Landed's tables fails because of this view, and is rolled back.
 CREATE OR REPLACE VIEW landed.landed_tables_must_not_be_dropped AS SELECT 1 AS guard FROM landed.landed_markers WHERE false;
 

@@ -1,0 +1,4 @@
+GRANT EXECUTE ON FUNCTION
+    landed.landed_configure,
+    landed.landed_start
+TO :"role";
