@@ -380,18 +380,16 @@ def _ids_for(dialect: Dialect, ids: list[UUID]) -> str | list[UUID]:
     return f"{{{_ENCODER.encode(ids).decode()[1:-1]}}}"
 
 
-def _rows_for_postgres(
-    rows: Sequence[Values], types: Mapping[str, TypeEngine[Any]]
-) -> dict[str, Any]:
+def encode_rows(rows: Sequence[Values], types: Mapping[str, TypeEngine[Any]]) -> str:
     """Encode rows for ``json_to_recordset``, with bytes in PostgreSQL's hex format."""
     encoded_rows = [dict(row) for row in rows]
     for name, kind in types.items():
-        if kind is BYTES or kind is PAYLOAD or kind is PAYLOAD_TEXT:
+        if kind is PAYLOAD or kind is PAYLOAD_TEXT or isinstance(kind, LargeBinary):
             for row, value in zip(
                 encoded_rows, _encrypt_if_payload([row[name] for row in rows], kind), strict=True
             ):
                 row[name] = value if value is None or kind is PAYLOAD_TEXT else f"\\x{value.hex()}"
-    return {_ROWS: _ENCODER.encode(encoded_rows).decode()}
+    return _ENCODER.encode(encoded_rows).decode()
 
 
 def _encrypt_if_payload(values: list[Any], kind: TypeEngine[Any]) -> list[Any]:
@@ -449,8 +447,9 @@ class BulkStatement(Prepared):
     ) -> Iterator[CursorResult[Any]]:
         if not rows:
             return
+        parameters: dict[str, Any]
         if is_postgres(db.conn.dialect):
-            parameters = _rows_for_postgres(rows, self._types)
+            parameters = {_ROWS: encode_rows(rows, self._types)}
         else:
             parameters = {} if len(rows) == 1 else _rows_for_sqlite(rows, self._types)
             # A single row is faster without JSON. SQLite would also truncate a JSON string at a
@@ -520,7 +519,7 @@ def _execute_combined(
     parameters: dict[str, Any] = {f"our_{name}": value for name, value in shared.items()}
     for index, (statement, rows) in enumerate(steps):
         if isinstance(statement, BulkStatement):
-            parameters[f"{_ROWS}_{index}"] = _rows_for_postgres(rows, statement._types)[_ROWS]
+            parameters[f"{_ROWS}_{index}"] = encode_rows(rows, statement._types)
         else:
             parameters |= _bind_parameters(db.conn.dialect, rows[0], f"_{index}")
     statements = tuple(step.statement for step in steps)

@@ -43,6 +43,7 @@ from landed.db.sessions.scoped import CallRegistry
 from landed.db.sessions.writes import write_bind, write_connection
 from landed.http.key_header import key_in_path
 from landed.idempotency import anonymous, records
+from landed.idempotency.key_groups import KeyGroups
 from landed.idempotency.keys import KeyedRequest, format_caller
 from landed.idempotency.pending_writes import FinalWrite, PendingWrites
 from landed.idempotency.problems import ProblemCode, key_problem
@@ -171,6 +172,7 @@ class KeyStore:
         self.runtime: Runtime | None = None
         """``None`` until the application needs one."""
         self.pending_writes = PendingWrites(self._try_final_write)
+        self.groups = KeyGroups(lambda: self.create_runtime().database, self.commit_final)
         self._calls = count(1)
 
     def reporting_writes(self, report: Callable[[], None]) -> AbstractContextManager[object]:
@@ -379,6 +381,8 @@ class KeyStore:
     async def commit_final(self, write: FinalWrite) -> None:
         """Commit a request's last write like ``commit_final_sync``, without blocking the event loop."""
         with suppress(Exception):
+            if self.can_group and await self.groups.complete(write):
+                return None
             return await self.commit(write.work, needs_transaction=False, priority=Priority.URGENT)
         try:
             await self.commit(write.work, needs_transaction=False, priority=Priority.URGENT)
@@ -394,6 +398,14 @@ class KeyStore:
             write.log_failure(error)
         else:
             self.pending_writes.add(write, error, for_s=self.timing.unknown_after_s)
+
+    @property
+    def can_group(self) -> bool:
+        """Whether requests on an event loop may use ``groups``."""
+        bind = self._bind
+        if not isinstance(bind, Engine | AsyncEngine) or bind.name != "postgresql":
+            return False
+        return are_tables_known(self.create_runtime().database.engine)
 
     @property
     def _bind(self) -> Any:

@@ -20,7 +20,7 @@ from sqlalchemy import Connection
 
 from landed.base.forks import detect_fork, on_fork
 from landed.db.connections.failures import is_outage, is_retryable
-from landed.idempotency.records import KeyReservation
+from landed.idempotency.records import CallOutcome, KeyReservation
 
 BYTES_MAX: Final = 64 * 1024 * 1024
 """The memory for an application's pending writes in one process."""
@@ -40,6 +40,8 @@ class FinalWrite(NamedTuple):
     has_started: bool = False
     """The request's function has started, so ``work`` stores its outcome."""
     response_bytes: int = 0
+    outcome: CallOutcome | None = None
+    """The outcome, if storing it in the request's own row can take the place of ``work``."""
 
     @property
     def size(self) -> int:
