@@ -4,41 +4,60 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
+from dataclasses import dataclass
 from typing import Final
 
 from landed.base.blocking import discard_outcome
 
 _MEMBERS_MAX: Final = 64
+_WAIT_S: Final = 0.02
+"""The longest that a group waits for the write before it, which a lock or an outage may prolong."""
+
+
+@dataclass(slots=True)
+class _Group[T, R]:
+    items: list[T]
+    write: asyncio.Task[R]
+    is_open: bool = True
 
 
 class Groups[T, R]:
-    """Passes the items that arrive in one iteration of an event loop to one call of ``write``.
+    """Passes the items that arrive during one call of ``write`` to its next call.
 
-    No item waits for another, or for an earlier group. The busier the loop is, the larger the groups are.
+    The busier the loop is, the larger the groups are. An item that arrives at an idle time waits for no other.
     """
 
     def __init__(self, write: Callable[[Sequence[T]], Awaitable[R]]) -> None:
         self._write = write
-        self._open: dict[asyncio.AbstractEventLoop, tuple[list[T], asyncio.Task[R]]] = {}
-        self._tasks: set[asyncio.Task[R]] = set()
+        self._newest: dict[asyncio.AbstractEventLoop, _Group[T, R]] = {}
+        self._writes: set[asyncio.Task[R]] = set()
         """An event loop holds only weak references to its tasks."""
 
-    def join(self, item: T) -> asyncio.Task[R]:
-        """Add an item to a group, and return that group's write. Await it through ``asyncio.shield``."""
+    async def join(self, item: T) -> R:
+        """Add an item to a group, and return the result of its write. A cancellation does not stop that write."""
         loop = asyncio.get_running_loop()
-        group = self._open.get(loop)
-        if group is None or len(group[0]) >= _MEMBERS_MAX or group[1].done():
-            items: list[T] = []
-            # Not `loop.create_task`, whose factory may start a task at once.
-            task = asyncio.Task(self._close_and_write(loop, items), loop=loop, name="landed group")
-            self._tasks.add(task)
-            task.add_done_callback(self._tasks.discard)
-            task.add_done_callback(discard_outcome)
-            group = self._open[loop] = items, task
-        group[0].append(item)
-        return group[1]
+        group = self._newest.get(loop)
+        if group is None or not group.is_open or len(group.items) >= _MEMBERS_MAX:
+            group = self._newest[loop] = self._open(group)
+        group.items.append(item)
+        return await asyncio.shield(group.write)
 
-    async def _close_and_write(self, loop: asyncio.AbstractEventLoop, items: list[T]) -> R:
-        if (group := self._open.get(loop)) is not None and group[0] is items:
-            del self._open[loop]
-        return await self._write(items)
+    def _open(self, previous: _Group[T, R] | None) -> _Group[T, R]:
+        async def write(earlier: asyncio.Task[R] | None) -> R:
+            if earlier is not None:
+                await asyncio.wait([earlier], timeout=_WAIT_S)
+            group.is_open = False
+            return await self._write(group.items)
+
+        def on_done(task: asyncio.Task[R]) -> None:
+            self._writes.discard(task)
+            discard_outcome(task)
+            if self._newest.get(task.get_loop()) is group:
+                del self._newest[task.get_loop()]
+
+        # Not `create_task`, because a loop's task factory may start a task at once.
+        task = asyncio.Task(write(previous and previous.write), name="landed group")
+        task.add_done_callback(on_done)
+        self._writes.add(task)
+        group: _Group[T, R] = _Group([], task)
+        return group

@@ -58,7 +58,7 @@ class KeyGroups:
         if operation.expires_us is not None or operation.is_key_too_short:
             return False
         try:
-            await asyncio.shield(self._reserving.join(reservation))
+            await self._reserving.join(reservation)
         except asyncio.CancelledError:
             self._cancelled.add(reservation)
             raise
@@ -72,8 +72,8 @@ class KeyGroups:
         """
         if write.outcome is None or write.response_bytes > _RESPONSE_BYTES_MAX:
             return False
-        group = self._completing.join((write.reservation, write.outcome))
-        return write.reservation.digest in await asyncio.shield(group)
+        stored = await self._completing.join((write.reservation, write.outcome))
+        return write.reservation.digest in stored
 
     async def _reserve_all(self, group: Sequence[KeyReservation]) -> None:
         if len(group) == 1:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import threading
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Sequence
 from concurrent.futures import Future
 from contextlib import suppress
 from functools import partial
@@ -19,11 +19,13 @@ from sqlalchemy import select
 
 from landed.base.blocking import discard_outcome
 from landed.base.errors import StorageError
+from landed.base.groups import Groups
 from landed.base.instrumentation import EventCallback
 from landed.base.threads import on_thread
 from landed.db.connections.connection import AppConnection
 from landed.db.connections.database import Database
-from landed.db.connections.failures import is_outage
+from landed.db.connections.failures import is_lock_timeout, is_outage
+from landed.db.connections.single_statements import LOCK_WAIT_S
 from landed.db.schema import tables
 from landed.db.sessions.scoped_writes import ScopedWritesCheck
 from landed.db.sessions.uncommitted import requiring_commits
@@ -37,6 +39,8 @@ from landed.runtime.functions.attempt_scope import FunctionError
 from landed.runtime.transactions.non_atomic import NonAtomicFunction
 
 STORE_RETRY_S: Final = 1.0
+
+type _GroupWrite = Callable[[Sequence[claims.Claim], AppConnection], set[UUID]]
 
 
 class NonAtomicCaller:
@@ -53,6 +57,8 @@ class NonAtomicCaller:
         self.timeout_max_s = timeout_max_s
         self._on_event = on_event
         self._leases = LeaseThread(database, partial(report_failure, on_event, "leases"))
+        self._starts = Groups(partial(self._write_group, _mark_started))
+        self._returns = Groups(partial(self._write_group, _finish_undisturbed))
         self._running: dict[UUID, asyncio.Event] = {}
         self.overdue: set[claims.Claim] = set()
         """The tasks whose ``def`` runs beyond its timeout. They no longer hold a shared slot."""
@@ -90,10 +96,7 @@ class NonAtomicCaller:
         self._leases.add(claim)
         has_returned: Future[bool] = Future()
         try:
-            mark_started = partial(claims.mark_started, claim=claim, lease_us=LEASE_US)
-            if not await self._database.transact(
-                mark_started, by_key=True, needs_transaction=False
-            ):
+            if not await self._store_start(claim):
                 return False
             invocation.start()
             if function.function.is_async:
@@ -121,18 +124,38 @@ class NonAtomicCaller:
         self._on_event("crash_point", {"point": "after_handler_commit"})
         return True
 
+    async def _write_group(
+        self, write: _GroupWrite, group: Sequence[claims.Claim]
+    ) -> set[UUID] | None:
+        """Run one statement for several tasks. Return ``None`` if one of them is locked."""
+        try:
+            return await self._database.transact(
+                partial(write, group), by_key=True, needs_transaction=False, lock_wait_s=LOCK_WAIT_S
+            )
+        except StorageError as e:
+            if is_lock_timeout(e):
+                return None
+            raise
+
+    async def _store_start(self, claim: claims.Claim) -> bool:
+        """Mark a task as started, and return ``False`` if its lease is lost."""
+        started_ids = await self._starts.join(claim)
+        if started_ids is None:
+            started_ids = await self._database.transact(
+                partial(_mark_started, [claim]), by_key=True
+            )
+        return claim.task_id in started_ids
+
     async def _store_return(self, claim: claims.Claim) -> None:
         """Mark a task as done. Retry during an outage, since no other process knows of the return."""
-        database = self._database
-        is_simple = database.is_postgres and claim.row.last_error is None
-        finish = partial(_finish_if_undisturbed, claim)
+        may_group = claim.row.last_error is None
         while True:
             try:
-                if is_simple and await database.transact(
-                    finish, by_key=True, needs_transaction=False
-                ):
-                    return None
-                return await database.transact(partial(_mark_returned, claim), by_key=True)
+                if may_group:
+                    may_group = False
+                    if claim.task_id in (await self._returns.join(claim) or ()):
+                        return None
+                return await self._database.transact(partial(_mark_returned, claim), by_key=True)
             except StorageError as e:
                 if e.is_outcome_known and not is_outage(e):
                     raise
@@ -223,10 +246,17 @@ async def _call_on_thread(
         thread.cancel()
 
 
-def _finish_if_undisturbed(claim: claims.Claim, db: AppConnection) -> bool:
-    """Finish a task in one statement, unless it has lost its lease or has an incident."""
-    row = {"task_id": claim.task_id, "token": claim.token, "subject": str(claim.task_id)}
-    return bool(completion.finish(db, _MARK_UNDISTURBED, [row]))
+def _mark_started(group: Sequence[claims.Claim], db: AppConnection) -> set[UUID]:
+    return claims.mark_started(db, group, lease_us=LEASE_US)
+
+
+def _finish_undisturbed(group: Sequence[claims.Claim], db: AppConnection) -> set[UUID]:
+    """Finish the tasks that still have their lease and no incident, and return their ids."""
+    rows = [
+        {"task_id": claim.task_id, "token": claim.token, "subject": str(claim.task_id)}
+        for claim in group
+    ]
+    return completion.finish(db, _MARK_UNDISTURBED, rows)
 
 
 _MARK_UNDISTURBED: Final = completion.prepare_marking(

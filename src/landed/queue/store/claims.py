@@ -219,10 +219,9 @@ def lock_if_held(conn: Connection, claim: Claim) -> bool:
     return bool(conn.scalar(query.with_for_update()) == claim.token)
 
 
-def mark_started(db: AppConnection, claim: Claim, *, lease_us: int) -> bool:
-    """Record that a function with ``atomic=False`` starts. Return ``False`` if the lease is lost."""
-    result = _START.execute(db, lease_us=lease_us, **_lease_parameters([claim]))
-    return result.rowcount == 1
+def mark_started(db: AppConnection, claims: Sequence[Claim], *, lease_us: int) -> set[UUID]:
+    """Record that functions with ``atomic=False`` start. Return the ids of the tasks whose lease is not lost."""
+    return set(_START.execute(db, lease_us=lease_us, **_lease_parameters(claims)).scalars())
 
 
 def mark_expiry_expected(db: AppConnection, claims: Sequence[Claim]) -> None:
@@ -459,6 +458,7 @@ _START: Final = Prepared(
             run_started_at=parts.now,
             lease_until=parts.now + parts["lease_us"],
         )
+        .returning(tasks.c.task_id)
     ),
     lease_us=NUMBER,
 )
