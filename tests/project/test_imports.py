@@ -86,3 +86,50 @@ def test_the_bare_install_opens_a_log_without_optional_libraries() -> None:
     )
     assert "" == done.stderr
     assert 0 == done.returncode
+
+
+JOBS_ONLY = """
+from sqlalchemy import create_engine
+from sqlalchemy.orm import Session
+from landed import Landed
+
+landed = Landed("shop", engine := create_engine("sqlite:///shop.db"))
+
+@landed.job(key="{order}")
+def thank(db: Session, order: int): ...
+"""
+JOBS_SCRIPT = """
+import sys
+from typing import get_type_hints
+from landed import Api, Landed
+from landed.cli.app import run
+import shop
+
+with shop.Session(shop.engine) as db, db.begin():
+    shop.thank.later(db, 1)
+assert run(["worker", "shop:landed", "--once"]) == 0
+assert run(["incidents", "list", "--app", "shop:landed"]) == 0
+assert shop.thank.get_sync(1).state == "done"
+heavy = {"click", "cryptography", "httpx", "prometheus_client", "rich", "starlette", "uvicorn"}
+assert not heavy & sys.modules.keys(), heavy & sys.modules.keys()
+
+# Registration imports what a feature needs, so that no request or attempt has to.
+other = Landed("other", shop.engine)
+
+@other.effect(Api("crm", "https://crm.example"), key="{order}", on_unknown="incident")
+def notify(api, order: int): ...
+
+assert {"httpx", "landed.effects.call.client"} <= sys.modules.keys()
+other.once(caller="anonymous")
+assert "cryptography" in sys.modules
+assert get_type_hints(Landed.intake.fget)["return"].__name__ == "Intake"  # a lazy name
+"""
+
+
+def test_a_worker_with_only_jobs_imports_no_heavy_package(tmp_path):
+    (tmp_path / "shop.py").write_text(JOBS_ONLY)
+    command = [sys.executable, "-c", JOBS_SCRIPT]
+    ran = subprocess.run(
+        command, cwd=tmp_path, capture_output=True, text=True, timeout=120, check=False
+    )
+    assert ran.returncode == 0, ran.stderr

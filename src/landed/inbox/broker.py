@@ -23,8 +23,7 @@ from types import EllipsisType
 from typing import Any, Final, TypedDict, is_typeddict
 from uuid import UUID
 
-import httpx
-
+from landed.base.annotations import is_instance_of
 from landed.base.causes import iter_causes
 from landed.base.errors import ConfigurationError
 from landed.base.fingerprint import digest_parts
@@ -72,7 +71,7 @@ _ID = ":id"
 _TYPE = ":type"
 _KEY = ":key"
 _POSITION = ":position"
-_OUTAGE_ERRORS: Final = (ConnectionError, TimeoutError, socket.gaierror, httpx.TransportError)
+_OUTAGE_ERRORS: Final = (ConnectionError, TimeoutError, socket.gaierror)
 _DECODE_OUTAGES: Final[ContextVar[list[Invalid]]] = ContextVar("landed_decode_outages")
 """The outages that ``decode=`` has met for the current message. Its callers hide their errors."""
 _NOT_JSON: Final = "The message is not JSON. For another format, pass decode= to landed.inbox()."
@@ -499,7 +498,8 @@ class Inbox(Source):
 def _is_outage(error: BaseException) -> bool:
     """Return whether a service, such as a schema registry, is unreachable, failing or busy."""
     status = status_of_error(error) or getattr(error, "http_status_code", None)  # Confluent's name
-    return isinstance(error, _OUTAGE_ERRORS) or status in (429, 500, 502, 503, 504)
+    is_down = isinstance(error, _OUTAGE_ERRORS) or is_instance_of(error, "httpx", "TransportError")
+    return is_down or status in (429, 500, 502, 503, 504)
 
 
 def _sent_us(message: Message) -> int | None:

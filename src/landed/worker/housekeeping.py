@@ -24,7 +24,6 @@ from landed.effects.loops.executor import mismatch_of
 from landed.effects.loops.reconciler import schedule_added_lookups
 from landed.effects.registry import effects_of
 from landed.effects.rules.states import EffectState
-from landed.effects.runnable import find_effect
 from landed.effects.store import accepted, deadlines, state_changes
 from landed.effects.store.contracts import bound_contract
 from landed.effects.store.next_step import is_routinely_unknown
@@ -45,6 +44,7 @@ from landed.runtime.functions.queues import ALL_QUEUES, QueueSelection
 from landed.runtime.worker_context import WorkerContext
 from landed.worker import unserved
 from landed.worker.clock_steps import check_clock
+lazy from landed.effects.runnable import find_effect
 
 BATCH: Final = 100
 _UNBLOCKED: Final = (
