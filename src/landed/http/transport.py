@@ -13,11 +13,11 @@ import threading
 import time
 import urllib.request
 import zlib
-from collections import Counter
 from collections.abc import AsyncIterator, Callable, Iterator, Mapping
 from contextlib import aclosing, closing, contextmanager, nullcontext, suppress
 from datetime import UTC
 from email.utils import parsedate_to_datetime
+from itertools import count, filterfalse
 from typing import Any, Final, NamedTuple, NoReturn, cast
 
 import httpx
@@ -87,8 +87,6 @@ _KEEPALIVE_S: Final = 2.0
 _KEEPALIVE_LIMITS: Final = httpx.Limits(
     max_connections=None, max_keepalive_connections=32, keepalive_expiry=_KEEPALIVE_S
 )
-_REQUESTS_PER_POOL: Final = 8
-"""httpcore scans all of a pool's connections for each request, and keeps none once there are too many."""
 _NO_KEEPALIVE_LIMITS: Final = httpx.Limits(max_connections=None, max_keepalive_connections=0)
 ACCEPT_ENCODING: Final = "gzip, deflate"
 """httpx would add Brotli and Zstandard if they are installed, and cannot limit their output."""
@@ -171,7 +169,8 @@ class ConnectionPools:
         self._environment_proxies: dict[str, str] | None = None
         self._lock = PerProcess(threading.Lock)
         self._pools: dict[_PoolKey, Any] = {}
-        self._in_progress: Counter[_PoolKey] = Counter()
+        self._used_numbers: dict[_PoolKey, set[int]] = {}
+        """The numbers of the pools that have a request, by the key of the first pool."""
         self._unused_since_s: dict[_PoolKey, float] = {}
         """When each overflow pool, which only a burst needs, became idle, on the monotonic clock."""
 
@@ -191,8 +190,9 @@ class ConnectionPools:
     def borrow(self, url: httpx.URL, *, is_async: bool, reuse: bool) -> Iterator[Any]:
         """Yield an httpx transport for one request to a URL.
 
-        With ``reuse`` it is the first pool of this process or event loop that has room. Otherwise it is a
-        transport that closes each connection after the response.
+        With ``reuse`` it is the first unused pool of this process or event loop, because httpcore checks all
+        of a pool's connections several times for each request. Otherwise it is a transport that closes each
+        connection after the response.
         """
         if self.transport is not None:
             yield self.transport
@@ -204,22 +204,23 @@ class ConnectionPools:
             return
         key = _PoolKey(asyncio.get_running_loop() if is_async else os.getpid(), proxy, reuse, 0)
         with self._lock.get():
-            while not is_aiohttp and self._in_progress[key] >= _REQUESTS_PER_POOL:
-                key = key._replace(number=key.number + 1)
+            used_numbers = self._used_numbers.setdefault(key, set())
+            if not is_aiohttp:
+                key = key._replace(number=next(filterfalse(used_numbers.__contains__, count())))
             if key not in self._pools:
                 self._forget_closed_loops()
                 self._pools[key] = self._create_pool(
                     proxy, is_async=is_async, is_aiohttp=is_aiohttp, reuse=reuse
                 )
             pool = self._pools[key]
-            self._in_progress[key] += 1
+            used_numbers.add(key.number)
             self._unused_since_s.pop(key, None)
         try:
             yield pool
         finally:
             with self._lock.get():
-                self._in_progress -= Counter([key])
-                if key.number and key not in self._in_progress and key in self._pools:
+                used_numbers.discard(key.number)
+                if key.number and key in self._pools:
                     self._unused_since_s[key] = time.monotonic()
 
     def pop_expired(self, *, is_async: bool) -> Any:
@@ -237,6 +238,8 @@ class ConnectionPools:
 
     def _remove(self, key: _PoolKey) -> Any:
         self._unused_since_s.pop(key, None)
+        if not self._used_numbers.get(key):
+            self._used_numbers.pop(key, None)
         return self._pools.pop(key)
 
     def _create_pool(
