@@ -189,7 +189,7 @@ class ReceiptGroups:
         )
         try:
             outcomes = await self._database.transact(
-                store, lock_wait_s=wait_s, by_key=is_single, needs_transaction=not is_single
+                store, lock_wait_s=wait_s, by_key=True, needs_transaction=not is_single
             )
         except Exception as e:  # noqa: BLE001  # no error may result in a 2xx
             self._emit_failure(e, len(group))

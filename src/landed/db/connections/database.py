@@ -387,8 +387,8 @@ class Database:
         by_key: bool = False,
         lock_wait_s: float | None = None,
     ) -> T:
-        # A read that may be slow always needs those timeouts, and no JIT. At SERIALIZABLE, it would
-        # conflict with the application's transactions.
+        # A read that may be slow always needs a transaction's timeouts, and no JIT. At SERIALIZABLE,
+        # it would conflict with the application's transactions.
         is_slow_read = is_reading and self._priority is Priority.BACKGROUND
         may_autocommit = self.is_postgres and self.server.is_healthy and not is_slow_read
         is_autocommit = may_autocommit and (is_reading or not needs_transaction)
@@ -405,10 +405,7 @@ class Database:
             try:
                 with deadline, self._connect(engine, deadline, keeps_settings) as conn:
                     deadline.is_fixed = True
-                    if is_reading and not self.is_postgres:
-                        conn.execution_options(**{READ_ONLY: True})
-                    if by_key and self.is_postgres:
-                        conn.execution_options(**{BY_KEY: True})
+                    self._mark_connection(conn, is_reading=is_reading, by_key=by_key)
                     with _reporting_command_timeout(conn), conn.begin() as transaction:
                         if is_autocommit and not conn.info.get(NEEDS_TRANSACTION):
                             with autocommitting(conn) as is_on:
@@ -443,12 +440,19 @@ class Database:
                         continue
                 failure.__cause__ = e
                 if has_short_lock_wait and is_lock_timeout(failure) and attempt < TRIES_MAX:
+                    # Again, as on a connection that cannot have the settings.
                     keeps_settings, is_autocommit = by_key, not by_key
                     continue
                 if not is_configured:
                     self._record_failure(failure, e, has_default_lock_wait=lock_wait_s is None)
                 raise failure from e
         raise AssertionError("The retry loop ended without returning or raising.")
+
+    def _mark_connection(self, conn: Connection, *, is_reading: bool, by_key: bool) -> None:
+        if is_reading and not self.is_postgres:
+            conn.execution_options(**{READ_ONLY: True})
+        if by_key and self.is_postgres:
+            conn.execution_options(**{BY_KEY: True})
 
     def _record_failure(
         self, failure: StorageError, cause: Exception, *, has_default_lock_wait: bool
@@ -552,17 +556,15 @@ def _reporting_command_timeout(conn: Connection) -> Iterator[None]:
 
 
 def _check_out(engine: Engine, keeps_settings: bool) -> Connection:
-    token = KEEPS_SETTINGS.set(keeps_settings)
     try:
-        return engine.connect()
+        with KEEPS_SETTINGS.set(keeps_settings):
+            return engine.connect()
     except DBAPIError as e:
         e.connection_invalidated |= is_postgres(engine.dialect)  # see `connecting`
         raise
     except (PoolTimeoutError, InvalidRequestError, TimeoutError) as e:
         # The pool is exhausted, or a pooler accepts connections while its server is down.
         raise ConnectionError(f"no usable connection ({e.args[0] if e.args else repr(e)})") from e
-    finally:
-        KEEPS_SETTINGS.reset(token)
 
 
 def connect(engine: Engine) -> Connection:

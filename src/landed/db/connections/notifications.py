@@ -24,6 +24,7 @@ from landed.db.connections.database import Database
 from landed.db.connections.deadlines import Deadline, server_of
 from landed.db.connections.driver_calls import run_sync
 from landed.db.connections.engines import NEEDS_TRANSACTION
+from landed.db.connections.single_statements import KEEPS_SETTINGS
 
 _LOG: Final = logging.getLogger("landed")
 CHANNEL: Final = "landed"
@@ -116,6 +117,7 @@ class Notifier(OwnedByProcess):
         with (
             self._database.reserving_connection(),
             Deadline(engine),
+            KEEPS_SETTINGS.set(True),
             closing(engine.raw_connection()) as pooled,
         ):
             statement = f"NOTIFY {CHANNEL}, '{self.sender}'"
