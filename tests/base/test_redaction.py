@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import traceback
 from collections.abc import Callable
 from uuid import UUID
 
@@ -10,7 +11,7 @@ import pytest
 
 import landed.log
 from landed.base.errors import LandedError
-from landed.base.redaction import redacted
+from landed.base.redaction import format_without_source, redacted
 from landed.cli import app as commands
 from landed.db.connections.engines import open_engine
 from landed.log import PostgresProjection
@@ -99,3 +100,23 @@ def test_cli_errors_never_print_the_password_of_a_url(
     out, err = capfd.readouterr()
     assert "hunter2" not in out + err
     assert err
+
+
+def test_a_traceback_without_source_keeps_the_frames_and_messages_of_all_its_errors() -> None:
+    def fail(error: Exception, cause: Exception | None = None) -> Exception:
+        with pytest.raises(type(error)) as raised:
+            raise error from cause
+        return raised.value
+
+    def fail_twice() -> None:
+        try:
+            raise KeyError("context")
+        finally:
+            raise ExceptionGroup("group", [fail(ValueError("member"), fail(OSError("cause")))])
+
+    with pytest.raises(ExceptionGroup) as raised:
+        fail_twice()
+    complete = "".join(traceback.format_exception(raised.value)).splitlines()
+    source = ("raise ", "fail_twice()", "~~")
+    expected = [line for line in complete if not line.lstrip(" |").startswith(source)]
+    assert "".join(format_without_source(raised.value, raised.tb)).splitlines() == expected

@@ -8,6 +8,7 @@ import re
 import traceback
 from collections import UserString
 from collections.abc import Iterable
+from types import TracebackType
 from typing import Final
 from urllib.parse import unquote
 
@@ -111,11 +112,30 @@ def log_exception(
     level: int = logging.ERROR,
 ) -> None:
     """Log an error with its traceback. If that has something to mask, it is logged as text instead."""
-    parts = [] if error is None else traceback.format_exception(error)
+    if not logger.isEnabledFor(level):
+        return
+    parts = [] if error is None else format_without_source(error, error.__traceback__)
     if all(mask_urls(text) == text for text in _drop_locations(parts)):
         logger.log(level, message, *args, exc_info=error)
     else:
-        logger.log(level, f"{message}\n%s", *args, _Lines(indent_lines(mask_urls("".join(parts)))))  # noqa: G004
+        text = indent_lines(mask_urls("".join(traceback.format_exception(error))))
+        logger.log(level, f"{message}\n%s", *args, _Lines(text))  # noqa: G004
+
+
+def format_without_source(error: BaseException, first_frame: TracebackType | None) -> list[str]:
+    """Return the parts of a traceback without the frames' source lines, which are slow to read and parse."""
+    summary = traceback.TracebackException(
+        type(error), error, first_frame, lookup_lines=False, compact=True
+    )
+    pending = [summary]
+    while pending:
+        part = pending.pop()
+        part.stack[:] = [
+            traceback.FrameSummary(frame.filename, frame.lineno, frame.name, line="")
+            for frame in part.stack
+        ]
+        pending += filter(None, (part.__cause__, part.__context__, *(part.exceptions or ())))
+    return list(summary.format())
 
 
 def _drop_locations(parts: list[str]) -> list[str]:

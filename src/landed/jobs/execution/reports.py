@@ -12,7 +12,7 @@ from types import FrameType
 from typing import Final, NamedTuple, assert_never
 
 from landed.base.errors import OUTCOME_PENDING, KeyProblem, Problem, Rejected
-from landed.base.redaction import log_exception, mask_urls, prepare_error
+from landed.base.redaction import format_without_source, log_exception, mask_urls, prepare_error
 from landed.base.settings import read_setting
 from landed.base.task_errors import Retry
 from landed.incidents import store as incidents
@@ -106,7 +106,7 @@ def format_traceback(error: BaseException) -> str:
     first_frame = error.__traceback__
     while first_frame is not None and not is_application_frame(first_frame.tb_frame):
         first_frame = first_frame.tb_next
-    parts = traceback.format_exception(type(error), error, first_frame or error.__traceback__)
+    parts = format_without_source(error, first_frame or error.__traceback__)
     parts = [mask_urls(_SOURCE.sub(r"\1\2", part)) for part in parts]
     text = "".join(
         part if len(part) <= _PART_CHARS else f"{part[:_PART_CHARS]}…\n" for part in parts
