@@ -8,12 +8,13 @@ from __future__ import annotations
 from typing import Final, NamedTuple
 from uuid import UUID
 
-from sqlalchemy import delete, func, select
+from sqlalchemy import Executable, delete, func, select
 
 from landed.base.redaction import prepare_error
 from landed.db.connections.connection import AppConnection
-from landed.db.connections.dialects import insert_into
 from landed.db.schema.tables import attempts, tasks
+from landed.db.schema.types import PAYLOAD_TEXT
+from landed.db.statements import ID, NUMBER, TEXT, Prepared, StatementParts
 from landed.queue.store.last_endings import LastEnding, read_ending
 
 FAILED: Final = "failed"
@@ -37,35 +38,49 @@ class FailedAttempt(NamedTuple):
 
 def record(db: AppConnection, task_id: UUID, attempt: FailedAttempt) -> None:
     """Add an attempt to a task's history, unless the task has finished in the meantime."""
-    is_of_task = attempts.c.task_id == task_id
-    last_number = select(func.max(attempts.c.attempt_no)).where(is_of_task).scalar_subquery()
-    query = select(last_number).select_from(tasks).where(tasks.c.task_id == task_id)
-    # FOR UPDATE first waits for a running task to end. A weaker lock would be granted beside the task's, and
-    # then deadlock: the task's commit would wait for this lock, and the caller's next write for that commit.
-    row = db.conn.execute(query.with_for_update(of=tasks)).first()
-    if row is None:
+    if (row := _LOCK.execute(db.conn, task_id=task_id).first()) is None:
         return
     number = (row[0] or 0) + 1
     # The database's clock orders a timeline, and this transaction may have waited.
     now_ms = db.context.clock.monotonic_ms()
-    db.conn.execute(
-        insert_into(db.conn, attempts)
-        .values(
-            task_id=task_id,
-            attempt_no=number,
-            started_at=db.now - int((now_ms - attempt.started_ms) * 1000),
-            ended_at=db.now - int((now_ms - attempt.ended_ms) * 1000),
-            worker=attempt.worker,
-            outcome=attempt.outcome,
-            error=prepare_error(attempt.error)[:1000],
-            ending=attempt.ending and attempt.ending.value,
-            traceback=attempt.traceback,
-        )
-        .on_conflict_do_nothing()
+    _INSERT.execute(
+        db,
+        task_id=task_id,
+        attempt_no=number,
+        since_start_us=int((now_ms - attempt.started_ms) * 1000),
+        since_end_us=int((now_ms - attempt.ended_ms) * 1000),
+        worker=attempt.worker,
+        outcome=attempt.outcome,
+        error=prepare_error(attempt.error)[:1000],
+        ending=attempt.ending and attempt.ending.value,
+        traceback=attempt.traceback,
     )
     if number > RETAINED_MAX:
         is_old = attempts.c.attempt_no.between(2, number - RETAINED_MAX + 1)
-        db.conn.execute(delete(attempts).where(is_of_task, is_old))
+        db.conn.execute(delete(attempts).where(attempts.c.task_id == task_id, is_old))
+
+
+def _build_lock(parts: StatementParts) -> Executable:
+    """Lock a task, and select the number of its last attempt."""
+    last = select(func.max(attempts.c.attempt_no)).where(attempts.c.task_id == parts["task_id"])
+    query = select(last.scalar_subquery()).where(tasks.c.task_id == parts["task_id"])
+    # FOR UPDATE first waits for a running task to end. A weaker lock would be granted beside the task's, and
+    # then deadlock: the task's commit would wait for this lock, and the caller's next write for that commit.
+    return query.with_for_update(of=tasks)
+
+
+_LOCK: Final = Prepared(_build_lock, task_id=ID)
+_INSERT: Final = Prepared(
+    lambda parts: parts.insert(
+        attempts,
+        started_at=parts.now - parts["since_start_us"],
+        ended_at=parts.now - parts["since_end_us"],
+    ).on_conflict_do_nothing(),
+    task_id=ID,
+    **dict.fromkeys(("attempt_no", "since_start_us", "since_end_us"), NUMBER),
+    **dict.fromkeys(("worker", "outcome", "ending"), TEXT),
+    **dict.fromkeys(("error", "traceback"), PAYLOAD_TEXT),
+)
 
 
 def failing_for_us(db: AppConnection, task_id: UUID, count: int | None = None) -> int:

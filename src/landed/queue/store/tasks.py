@@ -20,7 +20,9 @@ from sqlalchemy import (
     Row,
     Select,
     Table,
+    Update,
     and_,
+    bindparam,
     case,
     cast,
     delete,
@@ -587,10 +589,19 @@ def record_failure(
     Later tasks with its order key may then start (see ``release_order_key``). Pass ``keeps_place`` if
     the task runs again soon.
     """
-    values = {"attempts": tasks.c.attempts + attempts, **error_values(error, where, ending)}
-    if keeps_place:
-        del values["order_key"]
-    return update_when_idle(conn, tasks.c.task_id == task_id, IS_QUEUED, **values) == 1
+    values = {"id": task_id, "added": attempts, **error_values(error, where, ending)}
+    order_key = values.pop("order_key")
+    statement = _build_failure(tasks.c.order_key if keeps_place else order_key)
+    return conn.execute(statement, values).rowcount == 1
+
+
+@cache
+def _build_failure(order_key: ColumnElement[Any]) -> Update:
+    # The row is locked first, as in `update_when_idle`.
+    locked = select(tasks.c.task_id).where(tasks.c.task_id == bindparam("id")).with_for_update()
+    is_task = tasks.c.task_id == locked.correlate(None).scalar_subquery()
+    attempts = tasks.c.attempts + bindparam("added")
+    return update(tasks).where(is_task, IS_QUEUED).values(attempts=attempts, order_key=order_key)
 
 
 def record_wait(db: AppConnection, task_id: UUID, *, resets_attempts: bool) -> None:
