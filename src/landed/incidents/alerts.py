@@ -24,6 +24,7 @@ from sqlalchemy import (
     Connection,
     Executable,
     Row,
+    bindparam,
     case,
     delete,
     func,
@@ -129,8 +130,7 @@ def schedule(
     is_new = not was_open or (is_reopened and not is_raised)
     if is_new:
         values["raised_at"] = group.locked_at
-    is_own = alerts.c.group_id == alert.group, alerts.c.cause == cause
-    db.conn.execute(update(alerts).where(*is_own).values(values))
+    db.conn.execute(_UPDATE_ALERT, values | {"its_group": alert.group, "its_cause": cause})
     reminder_us = 0 if is_new or is_raised else _reminder_us(group.covered_until)
     due_us = max(group.locked_at + WAIT_US, group.quiet_until, reminder_us)
     is_enqueued = _enqueue(db, alert, group, due_us)
@@ -362,5 +362,8 @@ def _build_find_waiting(parts: StatementParts) -> Executable:
 
 _LOCK: Final = Prepared(_build_lock, group_id=TEXT)
 _ADD: Final = Prepared(_build_add, group_id=TEXT, cause=TEXT, raised_at=NUMBER)
+_UPDATE_ALERT: Final = update(alerts).where(
+    alerts.c.group_id == bindparam("its_group"), alerts.c.cause == bindparam("its_cause")
+)
 _WAS_OPEN: Final = Prepared(_build_was_open, cause=TEXT)
 _FIND_WAITING: Final = Prepared(_build_find_waiting, digest=TEXT, due_us=NUMBER)

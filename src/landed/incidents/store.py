@@ -8,6 +8,7 @@ from __future__ import annotations
 import hashlib
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
+from functools import partial
 from typing import Final
 from uuid import UUID
 
@@ -17,7 +18,7 @@ from landed.base.redaction import prepare_error
 from landed.db.connections.connection import AppConnection
 from landed.db.schema.tables import IS_OPEN_INCIDENT, incidents
 from landed.db.schema.types import PAYLOAD_TEXT, to_storable
-from landed.db.statements import ID, TEXT, BulkStatement, Prepared, StatementParts
+from landed.db.statements import FLAG, ID, TEXT, BulkStatement, Prepared, StatementParts
 from landed.incidents import alerts
 from landed.incidents.kinds import IncidentKind
 from landed.queue.store import claims, tasks
@@ -186,16 +187,25 @@ def mark_retrying(conn: Connection, subject_ids: Collection[UUID], decision_id: 
         )
 
 
-def leave_other_group(db: AppConnection, subject_id: UUID, kind: str, cause: str) -> None:
-    """Close a subject's incident of this kind if it has another cause.
+def leave_other_group(db: AppConnection, subject_id: UUID, kind: str, cause: str) -> bool:
+    """Close a subject's incident of this kind if it has another cause. Return whether one must be opened.
 
-    The caller then opens a new one. Moving the row instead would keep its time, so an operator's earlier
-    decision about the new group would cover a subject that the operator has not seen.
+    Moving the row instead would keep its time, so an operator's earlier decision about the new group
+    would cover a subject that the operator has not seen.
     """
-    conditions = IS_OPEN, incidents.c.subject_id == str(subject_id), incidents.c.kind == kind
-    current_cause = db.conn.scalar(select(incidents.c.cause).where(*conditions))
-    if current_cause not in (None, cause):
+    current = _CURRENT.execute(db.conn, subject=str(subject_id), kind=kind).first()
+    if current is not None and current.cause != cause:
         close_subjects(db, [subject_id], only=kind, note="replaced by a new incident")
+    return current != (cause, "open")
+
+
+_CURRENT: Final = Prepared(
+    lambda parts: select(*incidents.c["cause", "state"]).where(
+        IS_OPEN, incidents.c.subject_id == parts["subject"], incidents.c.kind == parts["kind"]
+    ),
+    subject=TEXT,
+    kind=TEXT,
+)
 
 
 def transfer(conn: Connection, copies: Mapping[UUID, UUID], decision_id: UUID) -> None:
@@ -235,22 +245,25 @@ def close_subjects(
         except_kind: A kind of incident to leave open. Ignored if ``only`` is given.
         only: The only kinds of incident to close. ``None`` closes all kinds.
     """
-    kinds = [only] if isinstance(only, str) else only
-    is_chosen = incidents.c.kind != except_kind if kinds is None else incidents.c.kind.in_(kinds)
-    closed_count = 0
-    for page in _pages(subject_ids):
-        result = db.conn.execute(
-            update(incidents)
-            .where(IS_OPEN, incidents.c.subject_id.in_(page), is_chosen)
-            .values(
-                state="closed",
-                closed_by=by or NO_OPERATOR,
-                closed_at=db.now,
-                resolution_note=note or "resolved",
-            )
-        )
-        closed_count += result.rowcount
-    return closed_count
+    kinds = [only] if isinstance(only, str) else [except_kind] if only is None else only
+    chosen = {"kinds": (*kinds,), "is_listed": only is not None}
+    close = partial(_CLOSE.execute, db, by=by or NO_OPERATOR, note=note or "resolved", **chosen)
+    return sum(close(subjects=(*page,)).rowcount for page in _pages(subject_ids))
+
+
+def _build_close(parts: StatementParts) -> Executable:
+    is_chosen = incidents.c.kind.in_(parts["kinds"]) == parts["is_listed"]
+    return (
+        update(incidents)
+        .where(IS_OPEN, incidents.c.subject_id.in_(parts["subjects"]), is_chosen)
+        .values(closed_by=parts["by"], closed_at=parts.now, resolution_note=parts["note"])
+        .values(state="closed")
+    )
+
+
+_CLOSE: Final = Prepared(
+    _build_close, subjects=TEXT, kinds=TEXT, is_listed=FLAG, by=TEXT, note=PAYLOAD_TEXT
+)
 
 
 def has_open(db: AppConnection, subject_id: UUID) -> bool:
