@@ -26,7 +26,7 @@ from landed.base.side_files import open_side_file
 from landed.db.connections.connection import AppConnection, AppContext
 from landed.db.connections.failures import is_postgres
 from landed.db.schema.tables import lineage
-from landed.db.statements import NUMBER, TEXT
+from landed.db.statements import NUMBER, TEXT, Prepared
 from landed.restores.crashes import RECOVERED_US, identify_file
 
 
@@ -293,6 +293,9 @@ def has_changed(
 
 def is_sending_blocked(db: AppConnection) -> bool:
     """Return whether this process must not send effects, because of a restore or a switchover."""
-    seen_parameters = seen_values(_get_or_load_state(db))
-    blocked = has_changed(seen_parameters, on_postgres=is_postgres(db.conn.dialect))
-    return bool(db.conn.scalar(select(blocked)))
+    return bool(_IS_BLOCKED.execute(db.conn, **seen_values(_get_or_load_state(db))).scalar())
+
+
+_IS_BLOCKED: Final = Prepared(
+    lambda parts: select(has_changed(parts, on_postgres=parts.is_postgres)), **SEEN_TYPES
+)

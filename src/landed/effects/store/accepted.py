@@ -49,19 +49,20 @@ def is_silent(db: AppConnection, effect: EffectView, now_us: int) -> bool:
 
     The time counts from a check without a result, so it leaves out a period in which no worker ran.
     """
-    return now_us - (db.conn.scalar(select_first_silence(effect)) or now_us) >= _SILENCE_MAX_US
+    first_silence = select_first_silence(effect.effect_id, effect.last_started_at or 0)
+    return now_us - (db.conn.scalar(first_silence) or now_us) >= _SILENCE_MAX_US
 
 
-def select_first_silence(effect: EffectView) -> Select[*tuple[Any, ...]]:
+def select_first_silence(effect_id: object, started_us: object) -> Select[*tuple[Any, ...]]:
     """Build the query for the time of the first check since an effect was accepted, or last made progress."""
     checks, progress = reconciliations.c, reconciliations.alias("progress").c
     progress_us = select(func.coalesce(func.max(progress.checked_at), 0)).where(
-        progress.effect_id == effect.effect_id, progress.result == "in_progress"
+        progress.effect_id == effect_id, progress.result == "in_progress"
     )
     return select(func.min(checks.checked_at)).where(
-        checks.effect_id == effect.effect_id,
+        checks.effect_id == effect_id,
         checks.checked_at > progress_us.scalar_subquery(),
-        checks.checked_at >= (effect.last_started_at or 0),
+        checks.checked_at >= started_us,
     )
 
 

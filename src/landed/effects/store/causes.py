@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import re
-from typing import Final
+from typing import Any, Final
 
 from sqlalchemy import Connection, func, select
 
 from landed.db.schema.tables import attempts
+from landed.db.statements import ID, NUMBER, Prepared
 from landed.effects.store.restores import shared_cause
 from landed.effects.store.views import EffectView
 from landed.incidents import store as incidents
@@ -15,6 +16,13 @@ from landed.incidents import store as incidents
 ATTEMPT_CODE: Final = func.coalesce(attempts.c.response_code, attempts.c.error_code)
 """The ``code`` of an attempt's outcome."""
 _ERROR_TYPE: Final = re.compile(r"\w+(?=: )")
+_ATTEMPT: Final = Prepared(
+    lambda parts: select(ATTEMPT_CODE, *attempts.c["outcome", "error", "error_location"]).where(
+        attempts.c.task_id == parts["id"], attempts.c.attempt_no == parts["number"]
+    ),
+    id=ID,
+    number=NUMBER,
+)
 
 
 def unknown_cause(conn: Connection, effect: EffectView, kind: str) -> str:
@@ -31,10 +39,8 @@ def unknown_cause(conn: Connection, effect: EffectView, kind: str) -> str:
     number = effect.attempt_no
     if not is_halted and effect.first_unknown_attempt:
         number = effect.first_unknown_attempt
-    query = select(ATTEMPT_CODE, *attempts.c["outcome", "error", "error_location"]).where(
-        attempts.c.task_id == effect.effect_id, attempts.c.attempt_no == number
-    )
-    code, outcome, error, location = conn.execute(query).first() or (None,) * 4
+    row: Any = _ATTEMPT.execute(conn, id=effect.effect_id, number=number).first()
+    code, outcome, error, location = row or (None,) * 4
     # The message is left out, since it often has an id.
     error_type = _ERROR_TYPE.match(error or "")
     line = location if is_halted and location else ""
