@@ -281,6 +281,51 @@ async def test_a_simulated_week_does_not_poll_an_effect_that_waits_for_an_operat
 
 
 @on_sqlite
+async def test_advancing_the_clock_polls_only_the_queues_with_due_tasks(app_db, monkeypatch):
+    app = SampleApp(app_db)
+    polled = []
+
+    @app.landed.effect(Api("crm", "https://crm.example"), key="{order}")
+    async def notify(api, order: int):
+        await api.post("/")
+
+    async def take(runner, take=queue_runner.take):
+        polled.append(runner.name)
+        return await take(runner)
+
+    async with open_world(app) as world:
+        world.respond(notify, httpx.ConnectError("refused"))
+        with app.sessions.begin() as db:
+            notify.later(db, 1)
+        await world.settle()
+        monkeypatch.setattr(queue_runner, "take", take)
+        await world.settle(after=60)
+        assert len(world.sent(notify)) > 3
+    assert polled.count("handle") == 2, "at the beginning and at the end"
+
+
+@on_sqlite
+async def test_a_cron_job_runs_before_an_effect_that_is_due_at_its_tick(app_db):
+    app = SampleApp(app_db)
+    sent_before_job = []
+
+    @app.landed.effect(Api("crm", "https://crm.example"), key="{order}")
+    async def notify(api, order: int):
+        await api.post("/")
+
+    @app.landed.job(cron="0 * * * *")
+    def hourly(db: Session) -> None:
+        sent_before_job.append(len(world.sent(notify)))
+
+    async with open_world(app) as world:
+        tick = world.now.replace(minute=0, second=0, microsecond=0) + timedelta(hours=1)
+        with app.sessions.begin() as db:
+            notify.options(after=tick).later(db, 1)
+        await world.settle(after=tick + timedelta(minutes=1))
+        assert (sent_before_job, len(world.sent(notify))) == ([0], 1)
+
+
+@on_sqlite
 @pytest.mark.parametrize("framework", ["flask", "fastapi"])
 async def test_each_harness_receives_the_webhooks_posted_to_a_shared_app(app_db, framework):
     engine = create_engine(app_db.url)
