@@ -85,8 +85,20 @@ FAST_PATHS = {
     "direct_calls": FastPath(
         *in_workload("`def` jobs"),
         "db/connections/direct.py",
-        "    if not _can_send_directly(conn):\n",
+        "    if not conn.in_transaction() or conn.invalidated:\n",
         "    if True:\n",
+    ),
+    "single_statements": FastPath(
+        *in_workload("Checkouts, one at a time"),
+        "db/connections/single_statements.py",
+        "    if _IS_REFUSED in conn.info or not _can_keep_settings(conn):\n",
+        "    if True:\n",
+    ),
+    "write_groups": FastPath(
+        *in_workload("Requests with `@landed.once`"),
+        "base/groups.py",
+        "_MEMBERS_MAX: Final = 64\n",
+        "_MEMBERS_MAX: Final = 1\n",
     ),
     "spare_connections": FastPath(
         "Async jobs with the default pool, in bursts of 10",

@@ -157,6 +157,12 @@ def _arm(engine: Any, kill: Mapping[str, Any]) -> None:
 
         engine.dialect.do_commit = killed
 
+        @event.listens_for(engine, "before_cursor_execute")
+        def _kill_before_autocommit(_conn: object, cursor: Any, statement: str, *_: object) -> None:
+            is_commit = statement.startswith("WITH") and cursor.connection.autocommit is True
+            if is_commit and kill["commit"] != "after":
+                os.kill(os.getpid(), signal.SIGKILL)
+
 
 if __name__ == "__main__":
     main()

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import threading
 from contextlib import contextmanager
+from functools import partial
 
 import pytest
 from sqlalchemy import event, text
@@ -46,21 +47,27 @@ async def ready(endpoint: Endpoint) -> None:
 
 @contextmanager
 def lost_commit(endpoint: Endpoint, *, takes_place: bool):
-    """Break the connection during COMMIT, before or after the commit takes effect."""
+    """Break the connection during a commit, before or after it takes effect."""
     dialect = endpoint.runtime.engine.dialect
-    commit = dialect.do_commit
+    commit, execute = dialect.do_commit, dialect.do_execute
 
-    def cut(connection) -> None:
+    def cut(send, connection) -> None:
         if takes_place:
-            commit(connection)
+            send()
         connection.close()
         raise dialect.dbapi.OperationalError("server closed the connection unexpectedly")
 
-    dialect.do_commit = cut
+    def execute_or_cut(cursor, statement, *arguments) -> None:
+        send = partial(execute, cursor, statement, *arguments)
+        is_commit = statement.startswith("WITH") and cursor.connection.autocommit is True
+        return cut(send, cursor.connection) if is_commit else send()
+
+    dialect.do_commit = lambda connection: cut(partial(commit, connection), connection)
+    dialect.do_execute = execute_or_cut
     try:
         yield
     finally:
-        dialect.do_commit = commit
+        dialect.do_commit, dialect.do_execute = commit, execute
 
 
 async def test_the_receiver_responds_only_after_the_receipt_commits(app_db: AppDb):

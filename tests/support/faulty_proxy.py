@@ -16,6 +16,10 @@ from dataclasses import dataclass, field
 _WRITE = re.compile(rb'(?:INSERT INTO|(?<!FOR )(?<!DO )UPDATE|DELETE FROM) (?:landed\.|")?(\w+)')
 _END = re.compile(rb"\b(COMMIT|ROLLBACK)(?:;|\x00)")
 
+_PARSE = re.compile(rb"P\x00...(\w*)\x00([^\x00]*)\x00", re.DOTALL)
+_BIND = re.compile(rb"B\x00...\x00(\w*)\x00", re.DOTALL)
+_READY = b"Z\0\0\0\5"
+
 
 @dataclass(eq=False)
 class Link:
@@ -26,6 +30,9 @@ class Link:
     """The server still receives, but its responses are dropped."""
     written: set[str] = field(default_factory=set)
     """The tables that the open transaction has written, as far as statements were sent as text."""
+    is_in_transaction: bool = False
+    prepared: dict[bytes, bytes] = field(default_factory=dict)
+    """The text of each prepared statement, by its name."""
 
 
 class FaultyProxy(ExitStack):
@@ -37,7 +44,7 @@ class FaultyProxy(ExitStack):
         self.is_stalled = False
         """New connections are accepted, and are silent from the start."""
         self.before_commit: Callable[[Link], None] = lambda _: None
-        """Called before a COMMIT is forwarded. It may make the link silent."""
+        """Called before a COMMIT is forwarded, or a ``WITH`` that commits by itself. It may make the link silent."""
         self.before_flush: Callable[[Link], None] = lambda _: None
         """Called before a request to prepare a statement, without executing it, is forwarded."""
         self._links: list[Link] = []
@@ -77,6 +84,8 @@ class FaultyProxy(ExitStack):
             while data := source.recv(65536):
                 if is_up and not link.is_silent:
                     self._inspect(link, data)
+                elif not is_up and data[-6:-1] == _READY:
+                    link.is_in_transaction = not data.endswith(b"I")
                 if not (link.is_silent or (link.drops_responses and not is_up)):
                     sink.sendall(data)
         if not (link.is_silent or link.drops_responses):
@@ -89,6 +98,12 @@ class FaultyProxy(ExitStack):
         link.written.update(name.decode() for name in _WRITE.findall(data))
         if data.endswith(b"H\0\0\0\4"):
             self.before_flush(link)
+        link.prepared.update(_PARSE.findall(data))
+        bound = b"".join(link.prepared.get(name, b"") for name in _BIND.findall(data))
+        if bound.startswith(b"WITH") and not link.is_in_transaction:
+            link.written = {name.decode() for name in _WRITE.findall(bound)}
+            self.before_commit(link)
+            link.written = set()
         if end := _END.search(data):
             if end[1] == b"COMMIT":
                 self.before_commit(link)

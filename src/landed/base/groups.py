@@ -25,6 +25,7 @@ class Groups[T, R]:
     """Passes the items that arrive during one call of ``write`` to its next call.
 
     The busier the loop is, the larger the groups are. An item that arrives at an idle time waits for no other.
+    ``python -m benchmarks.fast_paths write_groups`` measures the gain.
     """
 
     def __init__(self, write: Callable[[Sequence[T]], Awaitable[R]]) -> None:
@@ -56,7 +57,9 @@ class Groups[T, R]:
                 del self._newest[task.get_loop()]
 
         # Not `create_task`, because a loop's task factory may start a task at once.
-        task = asyncio.Task(write(previous and previous.write), name="landed group")
+        task = asyncio.Task(
+            write(None if previous is None else previous.write), name="landed group"
+        )
         task.add_done_callback(on_done)
         self._writes.add(task)
         group: _Group[T, R] = _Group([], task)

@@ -278,7 +278,8 @@ class OutcomeOutage:
         async def transact(worker_context, work, **options):
             if not options.get("by_key"):
                 return await real(worker_context, work, **options)
-            is_end = "AttemptRunner._store_" in work.__qualname__
+            name = getattr(work, "func", work).__qualname__
+            is_end = name.startswith(("AttemptRunner._store_", "AttemptRunner._confirm_"))
             if is_end and (tries is None or self.tries < tries):
                 self.tries += 1
                 lost = OperationalError("COMMIT", {}, ConnectionRefusedError())

@@ -3,6 +3,8 @@
 Such a statement saves ``BEGIN``, the statement with the settings, and ``COMMIT``. Its settings must then last
 for the session. So a connection gets them only if it leads straight to the server, and it loses them at any
 checkout that has not asked to keep them. Neither a pooler's other clients nor the application's code see them.
+
+``python -m benchmarks.fast_paths single_statements`` measures the gain.
 """
 
 from __future__ import annotations

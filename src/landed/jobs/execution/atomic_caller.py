@@ -322,9 +322,10 @@ async def run_async_function(
         else:
             finish()
             outer.commit()
-        timeout.reschedule(None)
-        is_closed = True
-        _close(session, outer, spares)
+        if type(session).close is AsyncSession.close:  # the application's own may wait
+            timeout.reschedule(None)
+            is_closed = True
+            _close(session, outer, spares)
         return must_call
 
     with Deadline(function.sessions.kw["bind"].sync_engine.engine) as deadline:
