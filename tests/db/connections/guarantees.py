@@ -18,13 +18,16 @@ from sqlalchemy.orm import Session, sessionmaker
 
 from landed import Api, Landed, ReceivedEvent, Result
 from landed.providers import StandardWebhooks
+from tests.db.connections.mutations import MUTATIONS
 from tests.db.connections.outages import SECRET, until
 from tests.support.logs_on_postgres import LogDatabase
 from tests.support.pgbouncer import CHANGED_SETTINGS, find_leaked_settings
 from tests.support.postgres import Cluster
 from tests.support.standby import cancelled_waits
 
-driver, sockets, database, host, port = sys.argv[1:]
+driver, sockets, database, host, port, *mutations = sys.argv[1:]
+for name in mutations:
+    MUTATIONS[name].apply()
 is_pooled = host != sockets
 place = LogDatabase(Cluster(Path(sockets), Path()))
 observer = place.admin(database)
@@ -191,13 +194,22 @@ async def wait_for_worker():
 
 async def check_checkouts():
     """Only a committed effect is sent, once, after its attempt. Each function commits once or is parked."""
-    for order in ["path", "savepoint", "cancels", *FAILING, "last"]:
+    for order in [
+        "first",
+        "savepoint",
+        "cancels",
+        "raises",
+        "swallows",
+        "path",
+        "rolls_back",
+        "last",
+    ]:
         assert await receive(order) == 200
         await wait_for_worker()
     statuses = await asyncio.gather(*map(receive, [*CONCURRENT, "twice", "twice"]))
     assert {*statuses, await receive("twice")} == {200}
     await wait_for_worker()
-    sent = ["path", "last", "twice", *CONCURRENT]
+    sent = ["first", "path", "last", "twice", *CONCURRENT]
     assert sorted(requests) == sorted((order, 1) for order in sent), requests
     notes = [f"paid {order}" for order in [*sent, "savepoint", "cancels"]]
     notes += [*(f"done {order} 7" for order in sent), "done cancels False"]

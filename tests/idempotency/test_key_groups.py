@@ -1,0 +1,90 @@
+"""Concurrent requests under ``once`` share commits, and each still has its own key and response."""
+
+import asyncio
+import random
+from collections import Counter
+from contextlib import asynccontextmanager
+
+import httpx
+import pytest
+from fastapi import FastAPI
+from sqlalchemy import text
+
+from landed.fastapi import install
+from tests.support.recording_app import App, scalar
+from tests.support.sample_app import until
+
+DATABASES = ["postgres"]
+KEYS = "landed.landed_idempotency_keys"
+pytestmark = pytest.mark.parametrize("driver", ["asyncpg", "psycopg"])
+
+
+class Shop:
+    def __init__(self):
+        self.runs = Counter()
+        self.may_respond = asyncio.Event()
+        self.may_respond.set()
+        self.client = None
+
+    def order(self, n):
+        return self.client.post(f"/orders/{n}", headers={"idempotency-key": f"key-{n:030}"})
+
+
+@asynccontextmanager
+async def open_shop(app_db, driver):
+    api, shop = FastAPI(), Shop()
+    async with App(app_db.url, driver).started() as app:
+        install(app.landed, api, worker=False)
+
+        @api.post("/orders/{n}")
+        @app.landed.once
+        async def order(n: int) -> str:
+            shop.runs[n] += 1
+            await shop.may_respond.wait()
+            return f"order {n} ü" + "." * (20_000 if n % 10 == 9 else 0)
+
+        transport = httpx.ASGITransport(api)
+        async with httpx.AsyncClient(transport=transport, base_url="http://shop") as shop.client:
+            await shop.order(-1)
+            yield shop
+
+
+@pytest.mark.parametrize("seed", range(2))
+async def test_each_key_runs_once_and_replays_its_own_response(app_db, driver, seed):
+    numbers = random.Random(seed).choices(range(100), k=150)
+    async with open_shop(app_db, driver) as shop:
+        for _ in range(2):
+            responses = await asyncio.gather(*map(shop.order, numbers))
+            texts = [response.json().rstrip(".") for response in responses]
+            assert texts == [f"order {n} ü" for n in numbers]
+        assert shop.runs == Counter({-1, *numbers})
+        assert all(response.headers["idempotent-replayed"] for response in responses)
+    assert scalar(app_db, f"SELECT count(DISTINCT xmin::text) FROM {KEYS}") < len(shop.runs) / 2
+
+
+async def test_a_locked_key_does_not_hold_up_the_rest_of_its_group(app_db, driver):
+    async with open_shop(app_db, driver) as shop:
+        shop.may_respond.clear()
+        requests = [asyncio.create_task(shop.order(n)) for n in range(8)]
+        await until(lambda: len(shop.runs) == 9)
+        with app_db.engine.begin() as locker:
+            locker.execute(text(f"SELECT FROM {KEYS} WHERE state = 'started' LIMIT 1 FOR UPDATE"))
+            shop.may_respond.set()
+            await until(lambda: sum(request.done() for request in requests) == 7)
+        await asyncio.gather(*requests)
+    assert scalar(app_db, f"SELECT count(*) FROM {KEYS} WHERE state = 'response'") == 9
+
+
+async def test_a_request_that_is_cancelled_in_its_group_leaves_its_key_free(app_db, driver):
+    async with open_shop(app_db, driver) as shop:
+
+        def find_groups():
+            return [task for task in asyncio.all_tasks() if task.get_name() == "landed group"]
+
+        requests = [asyncio.create_task(shop.order(n)) for n in range(8)]
+        while not (groups := find_groups()):  # the group has yet to be written
+            await asyncio.sleep(0)
+        requests[0].cancel()
+        await asyncio.wait([*requests, *groups])
+        assert 0 not in shop.runs
+        assert (await shop.order(0)).json() == "order 0 ü"
