@@ -79,10 +79,12 @@ def configure_session(conn: Connection, settings: Mapping[str, object]) -> bool:
     current = ", ".join(f"pg_catalog.current_setting('{name}') AS {name}" for name in values)
     own = (f"nullif(old.{name}, pg_catalog.set_config('{name}', NULL, false))" for name in values)
     new = (f"pg_catalog.set_config('{name}', {value}, false)" for name, value in values.items())
+    # A row factory may need distinct names.
+    columns = (f"{column} AS c{place}" for place, column in enumerate([*own, *new]))
     try:
         # A pooler invents the process id that it reports.
         row = conn.exec_driver_sql(
-            f"SELECT {', '.join([*own, *new])} FROM (SELECT {current} OFFSET 0) old"  # noqa: S608  # constants
+            f"SELECT {', '.join(columns)} FROM (SELECT {current} OFFSET 0) old"  # noqa: S608  # constants
             f" WHERE pg_catalog.pg_backend_pid() = {pid or 'NULL'}"
         ).first()
     except BaseException:
