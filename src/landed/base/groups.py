@@ -3,15 +3,29 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Coroutine, Sequence
 from dataclasses import dataclass
-from typing import Final
+from typing import Any, Final
 
 from landed.base.blocking import discard_outcome
 
 _MEMBERS_MAX: Final = 64
 _WAIT_S: Final = 0.02
 """The longest that a group waits for the write before it, which a lock or an outage may prolong."""
+
+
+_TASKS: Final[set[asyncio.Task[Any]]] = set()
+"""An event loop holds only weak references to its tasks."""
+
+
+def start_write[R](write: Coroutine[Any, Any, R]) -> asyncio.Task[R]:
+    """Start a task in the loop's next iteration, which continues if nobody awaits it."""
+    # Not `create_task`, because a loop's task factory may start a task at once.
+    task = asyncio.Task(write, name="landed write")
+    _TASKS.add(task)
+    task.add_done_callback(_TASKS.discard)
+    task.add_done_callback(discard_outcome)
+    return task
 
 
 @dataclass(slots=True)
@@ -31,8 +45,6 @@ class Groups[T, R]:
     def __init__(self, write: Callable[[Sequence[T]], Awaitable[R]]) -> None:
         self._write = write
         self._newest: dict[asyncio.AbstractEventLoop, _Group[T, R]] = {}
-        self._writes: set[asyncio.Task[R]] = set()
-        """An event loop holds only weak references to its tasks."""
 
     async def join(self, item: T) -> R:
         """Add an item to a group, and return the result of its write. A cancellation does not stop that write."""
@@ -51,16 +63,10 @@ class Groups[T, R]:
             return await self._write(group.items)
 
         def on_done(task: asyncio.Task[R]) -> None:
-            self._writes.discard(task)
-            discard_outcome(task)
             if self._newest.get(task.get_loop()) is group:
                 del self._newest[task.get_loop()]
 
-        # Not `create_task`, because a loop's task factory may start a task at once.
-        task = asyncio.Task(
-            write(None if previous is None else previous.write), name="landed group"
-        )
+        task = start_write(write(None if previous is None else previous.write))
         task.add_done_callback(on_done)
-        self._writes.add(task)
         group: _Group[T, R] = _Group([], task)
         return group

@@ -124,6 +124,8 @@ class _PoolKey(NamedTuple):
     """An event loop, or the id of the process for blocking requests."""
     proxy: object
     is_reused: bool
+    host: bytes
+    """It is empty for aiohttp, whose one pool serves all requests."""
     number: int
 
 
@@ -172,7 +174,7 @@ class ConnectionPools:
         self._used_numbers: dict[_PoolKey, set[int]] = {}
         """The numbers of the pools that have a request, by the key of the first pool."""
         self._unused_since_s: dict[_PoolKey, float] = {}
-        """When each overflow pool, which only a burst needs, became idle, on the monotonic clock."""
+        """When each idle pool of httpx became idle, on the monotonic clock. The oldest is first."""
 
     def proxy_for(self, url: httpx.URL) -> str | httpx.Proxy | None:
         """Return the proxy for a URL, from the options or from the environment."""
@@ -190,7 +192,7 @@ class ConnectionPools:
     def borrow(self, url: httpx.URL, *, is_async: bool, reuse: bool) -> Iterator[Any]:
         """Yield an httpx transport for one request to a URL.
 
-        With ``reuse`` it is the first unused pool of this process or event loop, because httpcore checks all
+        With ``reuse`` it is the host's first unused pool in this process or event loop, because httpcore checks all
         of a pool's connections several times for each request. Otherwise it is a transport that closes each
         connection after the response.
         """
@@ -202,7 +204,8 @@ class ConnectionPools:
         if not reuse and not is_aiohttp:
             yield self._create_pool(proxy, is_async=is_async, is_aiohttp=False, reuse=False)
             return
-        key = _PoolKey(asyncio.get_running_loop() if is_async else os.getpid(), proxy, reuse, 0)
+        owner = asyncio.get_running_loop() if is_async else os.getpid()
+        key = _PoolKey(owner, proxy, reuse, b"" if is_aiohttp else url.netloc, 0)
         with self._lock.get():
             used_numbers = self._used_numbers.setdefault(key, set())
             if not is_aiohttp:
@@ -220,26 +223,29 @@ class ConnectionPools:
         finally:
             with self._lock.get():
                 used_numbers.discard(key.number)
-                if key.number and key in self._pools:
+                if not is_aiohttp and key in self._pools:
                     self._unused_since_s[key] = time.monotonic()
 
     def pop_expired(self, *, is_async: bool) -> Any:
         """Remove a pool whose connections have all expired, for the caller to close. Return ``None`` if none has.
 
-        httpcore closes expired connections only when their pool is used. After a burst, only the first is.
+        httpcore closes expired connections only when their pool is used.
         """
         owner = asyncio.get_running_loop() if is_async else os.getpid()
         oldest_s = time.monotonic() - _KEEPALIVE_S
         with self._lock.get():
             for key, since_s in self._unused_since_s.items():
-                if key.owner == owner and since_s < oldest_s:
+                if since_s >= oldest_s:
+                    break
+                if key.owner == owner:
                     return self._remove(key)
         return None
 
     def _remove(self, key: _PoolKey) -> Any:
         self._unused_since_s.pop(key, None)
-        if not self._used_numbers.get(key):
-            self._used_numbers.pop(key, None)
+        first_key = key._replace(number=0)
+        if not self._used_numbers.get(first_key):
+            self._used_numbers.pop(first_key, None)
         return self._pools.pop(key)
 
     def _create_pool(

@@ -5,16 +5,14 @@ A group serves only the ordinary case. Whatever it leaves undone, each request t
 
 from __future__ import annotations
 
-import asyncio
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Callable, Coroutine, Sequence
 from functools import partial
-from typing import Final
-from weakref import WeakSet
+from typing import Any, Final
 
 from sqlalchemy import Connection
 
 from landed.base.errors import StorageError
-from landed.base.groups import Groups
+from landed.base.groups import Groups, start_write
 from landed.db.connections.database import Database
 from landed.db.connections.failures import is_lock_timeout, is_outage
 from landed.db.connections.pools import Priority
@@ -26,6 +24,7 @@ from landed.idempotency.records import CallOutcome, KeyReservation
 _RESPONSE_BYTES_MAX: Final = 16 * 1024
 """A larger response is stored alone, because a group's statement encodes it as text."""
 
+type _Request = tuple[KeyReservation, Callable[[], bool]]
 type _Completion = tuple[KeyReservation, CallOutcome]
 
 
@@ -40,16 +39,17 @@ class KeyGroups:
     def __init__(
         self,
         get_database: Callable[[], Database],
-        commit_final: Callable[[FinalWrite], Awaitable[None]],
+        commit_final: Callable[[FinalWrite], Coroutine[Any, Any, None]],
     ) -> None:
         self._get_database = get_database
         self._commit_final = commit_final
         self._reserving = Groups(self._reserve_all)
         self._completing = Groups(self._complete_all)
-        self._cancelled: WeakSet[KeyReservation] = WeakSet()
 
-    async def reserve(self, reservation: KeyReservation) -> bool:
+    async def reserve(self, reservation: KeyReservation, has_ended: Callable[[], bool]) -> bool:
         """Try to commit a new key's row in a group, and return whether the request now has the key.
+
+        If the request ``has_ended`` by then, its row is deleted again.
 
         Raises:
             StorageError: The database is unavailable, or the row may have been committed.
@@ -57,11 +57,7 @@ class KeyGroups:
         operation = reservation.operation
         if operation.expires_us is not None or operation.is_key_too_short:
             return False
-        try:
-            await self._reserving.join(reservation)
-        except asyncio.CancelledError:
-            self._cancelled.add(reservation)
-            raise
+        await self._reserving.join((reservation, has_ended))
         return reservation.is_owned
 
     async def complete(self, write: FinalWrite) -> bool:
@@ -75,22 +71,28 @@ class KeyGroups:
         stored = await self._completing.join((write.reservation, write.outcome))
         return write.reservation.digest in stored
 
-    async def _reserve_all(self, group: Sequence[KeyReservation]) -> None:
+    async def _reserve_all(self, group: Sequence[_Request]) -> None:
         if len(group) == 1:
             return
-        for reservation in group:
-            reservation.may_own = True
+        reservations = [reservation for reservation, _ in group]
         try:
-            owned = await self._transact(partial(records.insert_all, group), Priority.NORMAL)
+            owned = await self._insert_all(reservations)
+            for reservation in reservations:
+                reservation.is_owned = reservation.may_own = reservation in owned
+        finally:
+            for reservation, has_ended in group:
+                if reservation.may_own and has_ended():  # its own deletion may have come too early
+                    _ = start_write(
+                        self._commit_final(FinalWrite(reservation, reservation.discard))
+                    )
+
+    async def _insert_all(self, group: Sequence[KeyReservation]) -> set[KeyReservation]:
+        try:
+            return await self._transact(partial(records.insert_all, group), Priority.NORMAL)
         except StorageError as e:
             if not e.is_outcome_known or (is_outage(e) and not is_lock_timeout(e)):
                 raise
-            owned = set()
-        for reservation in group:
-            reservation.is_owned = reservation.may_own = reservation in owned
-        # Such a request has ended, and may have deleted its row before there was one.
-        for reservation in owned.intersection(self._cancelled):
-            await self._commit_final(FinalWrite(reservation, reservation.discard))
+            return set()
 
     async def _complete_all(self, group: Sequence[_Completion]) -> set[bytes]:
         if len(group) == 1:

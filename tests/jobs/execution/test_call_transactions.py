@@ -6,15 +6,16 @@ A function's first run never shares them, so it is the oracle for a run that fol
 from contextlib import suppress
 
 import pytest
-from sqlalchemy import text
+from sqlalchemy import event, text
 from sqlalchemy.exc import DBAPIError
 from sqlalchemy.ext.asyncio import AsyncSession
-from sqlalchemy.orm import Session
+from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column
 from sqlalchemy.util import await_only
 
 from tests.support.counting_proxy import CountingProxy
 from tests.support.pgbouncer import CHANGED_SETTINGS
-from tests.support.recording_app import App
+from tests.support.recording_app import App, scalar
+from tests.support.sample_app import until
 
 DATABASES = ["postgres"]
 SHARED_COMMIT = "SAVEPOINT SELECT COMMIT"
@@ -64,6 +65,21 @@ def stream(db):
     note(db, str(sum(rows.scalars())))
 
 
+class Base(DeclarativeBase): ...
+
+
+class Note(Base):
+    __tablename__ = "notes"
+    note: Mapped[str] = mapped_column(primary_key=True)
+
+
+def add_rows_in_each_flush(db):
+    """Like an audit log of the audit log, whose last row is invalid."""
+    names = ["before", "second", "first"]
+    event.listen(db, "after_flush", lambda *_: names and db.add(Note(note=names.pop())))
+    db.add(Note(note="start"))
+
+
 def execute(statement):
     return lambda db: db.execute(text(statement))
 
@@ -79,6 +95,7 @@ CASES = {
     "swallows an error": (swallow_error, [], "parked"),
     "violates a deferred constraint": (lambda db: note(db, "before"), [], "parked"),
     "divides by zero at the commit": (execute("INSERT INTO notes VALUES ('x', 0)"), [], "parked"),
+    "adds an invalid row in a late flush": (add_rows_in_each_flush, [], "parked"),
     "commits": (lambda db: (on_driver(db, "COMMIT"), note(db, "x")), ["before", "x"], "done"),
     "commits and raises": (commit_and_raise, ["before"], "parked"),
     "rolls back": (lambda db: on_driver(db, "ROLLBACK"), [], "parked"),
@@ -129,3 +146,25 @@ async def test_earlier_runs_do_not_change_what_a_function_commits(app_db, driver
     assert later == first
     assert later[:2] == (notes, state)
     assert later[3] == ["postgres", ["idle_in_transaction_session_timeout", "statement_timeout"]]
+
+
+async def test_a_timeout_does_not_cut_off_a_commit_or_its_listeners(app_db):
+    waiting_trigger = TABLES.replace("1 / NEW.divisor", "pg_advisory_xact_lock(NEW.divisor)")
+    app_db.transact(lambda conn: conn.exec_driver_sql(waiting_trigger))
+    app, committed = App(app_db.url, "psycopg"), []
+
+    @app.landed.job(timeout=1)
+    def write(db: Session, n: int) -> None:
+        db.execute(text("INSERT INTO notes VALUES (:note, :n)"), {"note": str(n), "n": n})
+        event.listen(db, "after_commit", lambda _: committed.append(n))
+
+    async with app.started():
+        worker = app.landed.worker()
+        with app_db.engine.begin() as holder:
+            holder.execute(text("SELECT pg_advisory_xact_lock(2)"))
+            await app.enqueue(write, 1)
+            await worker.run_until_idle()
+            await app.enqueue(write, 2)
+            await worker.run_until_idle(rounds_max=1)
+        await until(lambda: committed == [1, 2])
+    assert scalar(app_db, "SELECT count(*) FROM notes") == 2

@@ -108,6 +108,9 @@ class Postgres:
             CREATE FUNCTION pg_catalog.clock_timestamp() RETURNS timestamptz LANGUAGE sql AS $$
                 SELECT 'epoch'::timestamptz
                     + pg_sequence_last_value('public.clock') * interval '1 microsecond' $$;
+            ALTER FUNCTION pg_catalog.transaction_timestamp RENAME TO real_transaction_timestamp;
+            CREATE FUNCTION pg_catalog.transaction_timestamp() RETURNS timestamptz LANGUAGE sql
+                AS 'SELECT pg_catalog.clock_timestamp()';
             SET session_replication_role = replica;
             SET synchronous_commit = off"""
         )

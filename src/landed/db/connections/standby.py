@@ -53,10 +53,15 @@ class _Watch:
         self.is_cancelled |= origin == _ORIGIN
 
 
+def is_confirming(conn: Connection) -> bool:
+    """Return whether a connection is within ``confirming_commit``, where a statement commits by itself."""
+    watch = conn.info.get(_WATCH)
+    return watch is not None and watch.is_active
+
+
 def settings_for_commit(conn: Connection) -> str:
     """Return ``CONFIRMED`` within ``confirming_commit``, and ``DURABLE`` in the application's transaction."""
-    watch = conn.info.get(_WATCH)
-    return CONFIRMED if watch is not None and watch.is_active else DURABLE
+    return CONFIRMED if is_confirming(conn) else DURABLE
 
 
 @contextmanager

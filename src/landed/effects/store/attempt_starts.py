@@ -13,8 +13,8 @@ from sqlalchemy import Executable, Update, and_, exists, func, insert, or_, sele
 from landed.base.durations import to_seconds
 from landed.db.connections.connection import AppConnection
 from landed.db.connections.failures import is_postgres
-from landed.db.schema.tables import attempts, effects
-from landed.db.statements import ID, NUMBER, TEXT, BulkStatement, StatementParts, Values
+from landed.db.schema.tables import attempts, effects, tasks
+from landed.db.statements import FLAG, ID, NUMBER, TEXT, BulkStatement, StatementParts, Values
 from landed.effects.rules.contracts import Contract
 from landed.effects.rules.states import EffectState
 from landed.effects.rules.transitions import OrderPolicy, may_begin, resend_limit_us
@@ -67,12 +67,14 @@ def begin_all(
     *,
     worker: str,
     token: UUID | None = None,
+    is_lease: bool = False,
 ) -> list[BegunAttempt | None]:
     """Start the next attempt of several effects, and return their results in the same order.
 
     The result is ``None`` for an effect that was changed concurrently, or may not be sent yet. Each row is
     updated conditionally, so such an effect does not block the others. On PostgreSQL, this is one statement.
-    ``token`` is for ``find_started``.
+    ``token`` is for ``find_started``. With ``is_lease``, an attempt starts only while its task has that lease,
+    so that releasing the lease stops a statement that the network has delayed.
     """
     # Whether a retry is allowed cannot change while the state and the attempt number are unchanged,
     # except that its window can end. The statement below checks the window.
@@ -93,6 +95,7 @@ def begin_all(
             "timeout_us": int(to_seconds(contract.timeout) * 1_000_000),
             "worker": worker,
             "start_token": token,
+            "is_lease": is_lease,
             "pinned_key": restores.pinned_key_of(effect, known_restores),
             **lineage.seen_values(lineage_state),
         }
@@ -168,6 +171,13 @@ def _build_open(parts: StatementParts) -> Update:
             is_open_in_order(older.c),
         ),
     )
+    has_lease = (
+        select(tasks.c.lease_token)
+        .where(tasks.c.task_id == effects.c.effect_id)
+        .correlate(effects)
+        .scalar_subquery()
+        == parts["start_token"]
+    )
     return (
         update(effects)
         .where(
@@ -180,6 +190,7 @@ def _build_open(parts: StatementParts) -> Update:
             or_(effects.c.not_after.is_(None), effects.c.not_after > parts.now),
             or_(parts["begin_before"].is_(None), parts["begin_before"] > parts.now),
             ~func.coalesce(waits_for_older, False),
+            or_(~parts["is_lease"], has_lease),
             ~lineage.has_changed(parts, on_postgres=parts.is_postgres),
             switchovers.guard_snapshot() if parts.is_postgres else true(),
         )
@@ -222,6 +233,7 @@ _OPEN: Final = BulkStatement(
     timeout_us=NUMBER,
     worker=TEXT,
     start_token=ID,
+    is_lease=FLAG,
     pinned_key=ID,
     **lineage.SEEN_TYPES,
 )

@@ -164,11 +164,17 @@ class AtomicCaller:
         def finish() -> None:
             if (deadline := current_deadline()) is not None:
                 deadline.restart()
-            _finish_transaction(invocation, transaction, self._on_event)
-            cancellable.close()
+            _finish_transaction(invocation, transaction, self._on_event, set_committing)
+
+        def set_committing(is_committing: bool) -> None:
+            invocation.is_committing = is_committing
+            if is_committing:  # the server would still commit, and the listeners would not run
+                cancellable.close()
+            else:
+                cancellable.enter_context(cancellation.covering(db.conn))
 
         with ExitStack() as cancellable:
-            cancellable.enter_context(cancellation.covering(db.conn))
+            set_committing(False)
             transaction, must_call = invocation.begin(db)
             try:
                 if must_call:
@@ -213,17 +219,21 @@ def _call_function(invocation: Invocation, function: Callable[[Any], object]) ->
 
 
 def _finish_transaction(
-    invocation: Invocation, transaction: CallTransaction, on_event: EventCallback
+    invocation: Invocation,
+    transaction: CallTransaction,
+    on_event: EventCallback,
+    set_committing: Callable[[bool], None],
 ) -> None:
+    """Complete the bookkeeping, which may include the server's commit."""
     if not (can_commit := transaction.can_commit()):
         transaction.finish()
-    invocation.is_committing = True
+    set_committing(True)
     if invocation.has_started:
         on_event("crash_point", {"point": "before_handler_commit"})
     if can_commit and not transaction.try_commit():
-        invocation.is_committing = False
+        set_committing(False)
         transaction.finish()
-        invocation.is_committing = True
+        set_committing(True)
 
 
 class _Cancellation:
@@ -303,7 +313,8 @@ async def run_async_function(
         def finish() -> None:
             timeout.reschedule(loop.time() + deadline.seconds + _GRACE_S)
             deadline.restart()
-            _finish_transaction(invocation, transaction, on_event)
+            set_committing = partial(setattr, invocation, "is_committing")
+            _finish_transaction(invocation, transaction, on_event, set_committing)
 
         nonlocal outer, is_closed
         if spares is not None:

@@ -18,6 +18,7 @@ from typing import Any, Final, cast
 from sqlalchemy import Connection, Engine, event
 from sqlalchemy.ext.asyncio import AsyncConnection, AsyncSession, async_sessionmaker
 from sqlalchemy.orm import Session, sessionmaker
+from sqlalchemy.orm.exc import FlushError
 from sqlalchemy.util import await_only
 
 from landed.base.errors import ConfigurationError
@@ -42,6 +43,8 @@ Sessions = sessionmaker[Session] | async_sessionmaker[AsyncSession]
 
 _OWN_BIND: Final = "landed.own_bind"
 _FINISH: Final = "landed.finish"
+_FLUSHES_MAX: Final = 100
+"""As in SQLAlchemy's commit."""
 
 
 class OuterTransaction:
@@ -136,8 +139,7 @@ def call_in_session(
 
         def before_commit(_: Session) -> None:
             if not session.in_nested_transaction():
-                run_deferred(session)
-                session.flush()
+                _flush_until_clean(session)  # `finish` may commit
                 settings.close()
                 finish()
 
@@ -150,6 +152,18 @@ def call_in_session(
             log_exception(
                 _LOGGER, e, "An after_commit listener failed. The transaction is committed."
             )
+
+
+def _flush_until_clean(session: Session) -> None:
+    """Write what a commit would, including the changes that listeners make during a flush."""
+    for _ in range(_FLUSHES_MAX):
+        run_deferred(session)
+        if not (session.new or session.dirty or session.deleted):
+            return
+        session.flush()
+    raise FlushError(
+        f"The session has changes after {_FLUSHES_MAX} flushes. A listener keeps adding them."
+    )
 
 
 def _commit_with_last_listener(session: Session, before_commit: Callable[[Session], None]) -> None:
