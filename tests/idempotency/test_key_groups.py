@@ -146,10 +146,12 @@ async def test_a_lock_that_outlasts_the_deadline_leaves_a_lone_requests_key_free
 ):
     monkeypatch.setenv("LANDED_DATABASE_TIMEOUT", "1")
     async with open_shop(app_db.url, driver) as shop:
+        for n in range(1, 9):  # so that the statement is prepared
+            await shop.order(n)
         with app_db.engine.begin() as locker:
             locker.execute(text(f"LOCK {KEYS}"))
             assert (await shop.order(0)).status_code == 503
         with app_db.engine.begin() as conn:
             conn.execute(text(f"LOCK {KEYS}"))  # behind the abandoned statement
-            assert conn.scalar(text(f"SELECT count(*) FROM {KEYS}")) == 1
+            assert conn.scalar(text(f"SELECT count(*) FROM {KEYS}")) == 9
         assert (await shop.order(0)).json() == "order 0 ü"

@@ -16,7 +16,7 @@ from dataclasses import dataclass, field
 _WRITE = re.compile(rb'(?:INSERT INTO|(?<!FOR )(?<!DO )UPDATE|DELETE FROM) (?:landed\.|")?(\w+)')
 _END = re.compile(rb"\b(COMMIT|ROLLBACK)(?:;|\x00)")
 
-_PARSE = re.compile(rb"P\x00...(\w*)\x00([^\x00]*)\x00", re.DOTALL)
+_PARSE = re.compile(rb"P\x00\x00..(\w*)\x00([^\x00]+)\x00", re.DOTALL)
 _BIND = re.compile(rb"B\x00...\x00(\w*)\x00", re.DOTALL)
 _READY = b"Z\0\0\0\5"
 

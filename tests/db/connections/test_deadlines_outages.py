@@ -244,23 +244,23 @@ async def test_an_effect_is_sent_once_without_an_incident_if_the_commit_of_its_a
 
 
 async def test_an_attempts_start_that_arrives_after_its_worker_has_given_up_starts_nothing(start):
-    async with start("asyncpg") as shop:
-        is_delayed, may_arrive = threading.Event(), threading.Event()
+    async with start("psycopg") as shop:
+        delayed, may_arrive = [], threading.Event()
         leased = "SELECT 1 FROM landed.landed_tasks WHERE lease_token IS NOT NULL"
 
         def delay(link: Link) -> None:
-            if "landed_attempts" in link.written and not is_delayed.is_set():
-                is_delayed.set()
+            if "landed_attempts" in link.written and not delayed:
+                link.is_in_transaction = link.drops_responses = True  # until the server responds
+                delayed.append(link)
                 may_arrive.wait()
 
         shop.proxy.before_commit = delay
         await shop.enqueue(shop.mail, "letter")
-        await until(is_delayed.is_set)
+        await until(lambda: delayed)
         shop.query("UPDATE landed.landed_tasks SET ready_at = ready_at + 3600000000")
         await until(lambda: not shop.query(leased))
         may_arrive.set()
-        started = "SELECT 1 FROM pg_stat_activity WHERE starts_with(query, 'WITH opened')"
-        await until(lambda: not shop.query(f"{started} AND datname = current_database()"))
+        await until(lambda: not delayed[0].is_in_transaction)
         assert shop.query("SELECT 1 FROM landed.landed_attempts") == []
         shop.query("UPDATE landed.landed_tasks SET ready_at = 0")
         await until(lambda: shop.letters == [1])
