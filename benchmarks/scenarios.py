@@ -652,7 +652,7 @@ WORKLOADS: Final[dict[str, tuple[Callable[..., Run], int]]] = {
 def previous_release(bench: Bench) -> Iterator[Row]:
     """Each kind of work beside the previous release of Landed, or the commit of --against."""
     other = bench.check_out(bench.against or PREVIOUS_COMMIT)
-    releases = {"Landed": {}, f"Landed {bench.against or PREVIOUS_VERSION}": other}
+    releases = {"Landed": {}, f"Landed {bench.against or PREVIOUS_VERSION}": other, CONTROL: {}}
     for title, (start, count) in WORKLOADS.items():
         with bench.cleanup:
             sides = {

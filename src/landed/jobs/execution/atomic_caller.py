@@ -305,10 +305,9 @@ async def run_async_function(
     function: Any = invocation.registration.function
     session: AsyncSession = function.sessions()
     outer: OuterTransaction | None = None
-    is_closed = False
     loop = asyncio.get_running_loop()
 
-    # A success needs only this greenlet, because starting one is slow.
+    # One greenlet for the transaction and one for its end, because starting a greenlet is slow.
     def transact(sync_session: Session) -> bool:
         def finish() -> None:
             timeout.reschedule(loop.time() + deadline.seconds + _GRACE_S)
@@ -316,7 +315,7 @@ async def run_async_function(
             set_committing = partial(setattr, invocation, "is_committing")
             _finish_transaction(invocation, transaction, on_event, set_committing)
 
-        nonlocal outer, is_closed
+        nonlocal outer
         if spares is not None:
             spares.refill_pool()
         outer = OuterTransaction(sync_session)
@@ -333,10 +332,6 @@ async def run_async_function(
         else:
             finish()
             outer.commit()
-        if type(session).close is AsyncSession.close:  # the application's own may wait
-            timeout.reschedule(None)
-            is_closed = True
-            _close(session, outer, spares)
         return must_call
 
     with Deadline(function.sessions.kw["bind"].sync_engine.engine) as deadline:
@@ -358,11 +353,8 @@ async def run_async_function(
                 f"the database failed: {e!r}", is_outcome_known=not invocation.is_committing
             ) from e
         finally:
-            if not is_closed:
-                # Shielded from the worker's shutdown, so that the connection returns to the application's pool.
-                await asyncio.shield(
-                    loop.create_task(greenlet_spawn(_close, session, outer, spares))
-                )
+            # Shielded from the worker's shutdown, so that the connection returns to the application's pool.
+            await asyncio.shield(loop.create_task(greenlet_spawn(_close, session, outer, spares)))
 
 
 def _close(
