@@ -16,7 +16,7 @@ from sqlalchemy.exc import DataError
 from landed.base.errors import StorageError
 from landed.base.instrumentation import EventCallback
 from landed.db.connections.connection import AppConnection
-from landed.db.connections.database import Database, Work
+from landed.db.connections.database import Database, TransactionOptions, Work
 from landed.db.connections.failures import is_lock_timeout, is_outage
 from landed.inbox.admission import AdmittedDelivery
 from landed.inbox.classification import QuarantinedEvent
@@ -232,6 +232,25 @@ class ReceiptGroups:
                 "members": members,
             },
         )
+
+
+def commit_alone(
+    database: Database, admitted: AdmittedDelivery, on_event: EventCallback
+) -> tuple[ReceiptResult | RejectedDelivery, ...]:
+    """Store one webhook request like ``ReceiptGroups``, and block until it has committed.
+
+    Raises:
+        StorageError: The database failed.
+    """
+    # The lock timeout is short, because other requests need the connection.
+    options: TransactionOptions = {"by_key": True, "lock_wait_s": GROUP_WAIT_S}
+    if database.is_postgres and _is_simple(admitted):
+        store_new = partial(_store_if_new, group=[admitted], on_event=on_event)
+        (stored,) = database.transact_sync(store_new, **options | {"needs_transaction": False})
+        if stored is not None:
+            return stored
+    store = partial(store_deliveries, group=[admitted], on_event=on_event)
+    return database.transact_sync(store, **options)[0]
 
 
 def _is_simple(admitted: AdmittedDelivery) -> bool:
