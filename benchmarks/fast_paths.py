@@ -89,7 +89,7 @@ FAST_PATHS = {
         "    if True:\n",
     ),
     "single_statements": FastPath(
-        *in_workload("Checkouts, one at a time"),
+        *in_workload("The same `@task`"),
         "db/connections/single_statements.py",
         "    if _IS_REFUSED in conn.info or not _can_keep_settings(conn):\n",
         "    if True:\n",
