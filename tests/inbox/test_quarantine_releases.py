@@ -148,6 +148,7 @@ async def test_only_order_by_holds_up_an_event_that_arrives_during_a_release(
             await till.work()
             assert till.booked() == early
         await asyncio.gather(release, delivery)
+        await send(2)  # a delivery that has waited half a second got a 503
         await till.work()
         assert till.notes() == (["p2", "p1"] if early else ["p1", "p2"])
 
