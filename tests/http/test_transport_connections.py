@@ -46,6 +46,35 @@ async def test_many_concurrent_calls_keep_their_connections(app):
     assert len(connections) == at_once
 
 
+async def test_concurrent_calls_to_two_hosts_keep_their_connections_in_any_order(app):
+    connections, both_arrived = [], asyncio.Barrier(2)
+
+    async def respond(reader, writer):
+        connections.append(writer)
+        with suppress(asyncio.IncompleteReadError), closing(writer):
+            while head := await reader.readuntil(b"\r\n\r\n"):
+                if head.startswith(b"GET"):
+                    await both_arrived.wait()
+                writer.write(status(200))
+
+    async with (
+        await asyncio.start_server(respond, "127.0.0.1", 0) as first,
+        await asyncio.start_server(respond, "127.0.0.1", 0) as second,
+    ):
+        urls = [f"http://127.0.0.1:{one.sockets[0].getsockname()[1]}" for one in (first, second)]
+        api = Api("shops", idempotency_ttl=DAY, trust_env=False, public_only=False)
+
+        async def send(api, _order):
+            for order in urls, urls[::-1]:
+                await asyncio.gather(*map(api.get, order))
+            return await api.post(urls[0])
+
+        effect = register(app, api, send, is_async=True)
+        async with app:
+            assert await run(app, effect, 1) == ["confirmed"]
+    assert len(connections) == 2
+
+
 @SYNC_AND_ASYNC
 async def test_the_connections_of_a_burst_are_closed_once_they_have_expired(
     app, monkeypatch, is_async
