@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import os
 import re
-import socket
 import subprocess
 import time
 from contextlib import ExitStack
 from pathlib import Path
 
+from tests.support.brokers import free_ports
 from tests.support.pages import shows
 
 ROOT = Path(__file__).parents[2]
@@ -32,8 +32,7 @@ def follow_tutorial(tmp_path: Path, binaries: Path) -> None:
         assert code == (ROOT / "examples/tutorial" / name).read_text("utf-8")
         (tmp_path / name).write_text(code, "utf-8")
     steps = "".join(re.findall(r"```console\n(.*?)```", page, re.DOTALL)).split("$ ")[1:]
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        port = free.getsockname()[1]
+    (port,) = free_ports(1)
     path = f"{binaries}{os.pathsep}{os.environ['PATH']}"
     env = {**os.environ, "PATH": path, "PORT": "0", "no_proxy": "localhost,127.0.0.1"}
     with ExitStack() as stack:
@@ -57,7 +56,8 @@ def follow_tutorial(tmp_path: Path, binaries: Path) -> None:
                 timeout=120,
             ).stdout
 
-        assert run("curl -s --retry 60 --retry-delay 1 --retry-connrefused localhost:8000/orders")
+        wait = "curl -s --retry 60 --retry-delay 1 --retry-connrefused localhost:8000/orders"
+        assert run(wait) == "{}"
         for command, *expected in map(str.splitlines, steps):
             # A reader takes longer than the worker, so a query is repeated until it has caught up.
             is_query = not re.search("POST|--send|resolve", command)
