@@ -59,6 +59,16 @@ def warn_about_journal(conn: Connection) -> None:
             _LOG.warning("%s", warning)
 
 
+def wait_for_write_lock(conn: Connection) -> None:
+    """Acquire SQLite's write lock for the open transaction. Do nothing on PostgreSQL.
+
+    Call it before the transaction reads, because SQLite then fails instead of waiting.
+    """
+    if conn.dialect.name == "sqlite":
+        # This write needs no table, and changes no data.
+        conn.exec_driver_sql("PRAGMA main.incremental_vacuum(1)").close()
+
+
 def is_locked(error: BaseException | None) -> bool:
     """Return whether a driver's error says that another connection holds SQLite's lock."""
     name: str = getattr(error, "sqlite_errorname", "")
