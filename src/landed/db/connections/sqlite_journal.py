@@ -62,10 +62,10 @@ def warn_about_journal(conn: Connection) -> None:
 def wait_for_write_lock(conn: Connection) -> None:
     """Acquire SQLite's write lock for the open transaction. Do nothing on PostgreSQL.
 
-    Call it before the transaction reads, because SQLite then fails instead of waiting.
+    Call it first in the transaction. After a read, SQLite fails instead of waiting for its busy timeout.
     """
     if conn.dialect.name == "sqlite":
-        # This write needs no table, and changes no data.
+        # This write needs no table, and changes no row. At most it releases one free page.
         conn.exec_driver_sql("PRAGMA main.incremental_vacuum(1)").close()
 
 
