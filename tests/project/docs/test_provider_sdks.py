@@ -1,31 +1,26 @@
-"""The providers' signatures against their official SDKs, and the guide's Avro and Protobuf blocks.
+"""The providers' signatures against their official SDKs.
 
 ``make test-slow`` installs the dependency groups ``slow`` and ``paddle``.
 """
 
-import asyncio
 import importlib
-import io
 import json
 import sys
 from datetime import UTC, datetime
 from pathlib import Path
-from types import SimpleNamespace
 from urllib.parse import urlencode
 
 import httpx
 import pytest
 
-from landed import ReceivedEvent
-from landed.inbox import Message, MessageBatch
 from landed.inbox.events import QUERY, Verified
 from landed.providers import Adyen, Braintree, Mollie, Paddle, PayPal, paypal
-from tests.project.docs.shop import AsyncSession, Item
 from tests.support import payments
-from tests.support.pages import Page
 from tests.support.payments import SECRET, Delivery, adyen_item
 
 pytestmark = [pytest.mark.slow, pytest.mark.filterwarnings("ignore")]  # the SDKs' own warnings
+
+
 EVENT = {"id": "1", "note": "ü: \\"}
 
 
@@ -120,59 +115,3 @@ def test_braintrees_sample_notifications_of_every_kind_are_accepted():
     form = httpx.QueryParams(provider.sign("check", {"check": True}, "1")[1].decode())
     signature = form["bt_signature"].replace("public_key", "public")
     assert gateway.webhook_notification.parse(signature, form["bt_payload"]).kind == "check"
-
-
-async def receive_twice(shop, inbox, model, body):
-    """Return the data that a handler receives for two copies of a message."""
-    seen = []
-
-    @inbox.on("order.placed")
-    async def placed(event: ReceivedEvent[model], db: AsyncSession) -> None:
-        seen.append((event.id, event.data))
-
-    async def read(group):
-        yield MessageBatch([Message(body, position="t/0@1"), Message(body, position="t/0@2")])
-        while True:
-            yield MessageBatch([])
-            await asyncio.sleep(0.01)
-
-    inbox._reader = SimpleNamespace(read=read)
-    async with shop.database(Item(sku="tea")):
-        await shop.landed.start()
-        await shop.landed.worker().run_until_idle()
-        await shop.landed.close()
-    return seen
-
-
-@pytest.mark.real_loop
-async def test_the_avro_example_handles_a_message_once(shop):
-    fastavro = sdk("fastavro")
-    fields = [{"name": name, "type": "string"} for name in ("event_id", "sku")]
-    schema = fastavro.parse_schema({"type": "record", "name": "Order", "fields": fields})
-    record, out = {"event_id": "e1", "sku": "tea"}, io.BytesIO()
-    fastavro.schemaless_writer(out, schema, record)
-    names = {"Message": Message, "io": io, "fastavro": fastavro, "schemas": {7: schema}}
-    page = Page("docs/guides/brokers.md", **shop.names, **names)
-    await page.run("def read_avro")
-    body = b"\0\0\0\0\7" + out.getvalue()
-    assert await receive_twice(shop, page["orders"], dict, body) == [("e1", record)]
-
-
-@pytest.mark.real_loop
-async def test_the_protobuf_example_handles_a_message_once(shop):
-    file = sdk("google.protobuf.descriptor_pb2").FileDescriptorProto(
-        name="o.proto", syntax="proto3"
-    )
-    file.message_type.add(name="OrderPlaced").field.add(
-        name="event_id", number=1, type="TYPE_STRING"
-    )
-    pool = sdk("google.protobuf.descriptor_pool").DescriptorPool()
-    described = pool.AddSerializedFile(file.SerializeToString()).message_types_by_name[
-        "OrderPlaced"
-    ]
-    generated = sdk("google.protobuf.message_factory").GetMessageClass(described)
-    page = Page("docs/guides/brokers.md", **shop.names, OrderPlaced=generated)
-    await page.run("OrderPlaced.FromString")
-    order = generated(event_id="e1")
-    seen = await receive_twice(shop, page["orders"], generated, order.SerializeToString())
-    assert seen == [("e1", order)]

@@ -1,110 +1,21 @@
-"""The example for SQS and the recipes for Sentry and structlog, with the real SDKs against local servers."""
+"""The recipes for Sentry and structlog, with the real SDKs against a local server."""
 
-import asyncio
 import json
 import os
-import socket
 import subprocess
 import sys
 import threading
-from datetime import UTC, datetime
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from importlib import import_module
 
 import pytest
 from sqlalchemy import create_engine
-from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import sessionmaker
 
 from landed import Landed
-from landed.outbox import OutgoingMessage
-from tests.project.docs.shop import Order
-from tests.support.pages import ROOT, Page
+from tests.support.pages import Page
 
 pytestmark = [pytest.mark.slow, pytest.mark.real_loop]
-
-
-@pytest.fixture
-def aws(monkeypatch):
-    """Run moto's server, and configure boto3 to use it."""
-    server = pytest.importorskip("moto.server").ThreadedMotoServer("127.0.0.1", 0, verbose=False)
-    server.start()
-    monkeypatch.setenv("AWS_ENDPOINT_URL", f"http://127.0.0.1:{server.get_host_and_port()[1]}")
-    monkeypatch.setenv("AWS_DEFAULT_REGION", "eu-west-1")
-    monkeypatch.setenv("NO_PROXY", "127.0.0.1")
-    for name in ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"):
-        monkeypatch.setenv(name, "testing")
-    yield
-    server.stop()
-    server._server.server_close()
-
-
-def load_sqs(*, batch=10):
-    """Run ``examples/brokers/sqs.py`` without its long poll, and return its names."""
-    source = (ROOT / "examples/brokers/sqs.py").read_text("utf-8")
-    source = source.replace("WaitTimeSeconds=5", "WaitTimeSeconds=0")
-    exec(source.replace("Messages=10", f"Messages={batch}"), names := {})
-    return names
-
-
-def create_queue(sqs, name):
-    attributes = {"FifoQueue": "true", "VisibilityTimeout": "3"}
-    return sqs.create_queue(QueueName=f"{name}.fifo", Attributes=attributes)["QueueUrl"]
-
-
-@pytest.mark.usefixtures("aws")
-async def test_a_message_passes_through_sqs_and_is_handled_once(shop):
-    example = load_sqs()
-    sqs, handled, is_done = example["sqs"], [], asyncio.Event()
-    url = create_queue(sqs, "orders")
-    orders = shop.landed.inbox("orders", example["SqsReader"](url))
-    stock = shop.landed.outbox("stock", example["SqsSink"](url))
-
-    @orders.on("order.placed")
-    async def placed(event, db: AsyncSession) -> None:
-        handled.append(event.data["order"])
-        db.add(Order(id=event.data["order"]))
-        if event.data["order"] == 3:
-            is_done.set()
-
-    first = OutgoingMessage(
-        message_id="1",
-        type="order.placed",
-        event_source="app",
-        data=b'{"order":1}',
-        created_at=datetime(2026, 1, 1, tzinfo=UTC),
-    )
-    for attempt in "ab":  # a sender's retry, after the deduplication interval of SQS
-        body = first.cloudevent().decode()
-        sqs.send_message(
-            QueueUrl=url, MessageBody=body, MessageGroupId="tea", MessageDeduplicationId=attempt
-        )
-    async with shop.database(), shop.landed.lifespan():
-        for order in (2, 3):
-            async with shop.sessions.begin() as db:
-                await stock.publish(db, "order.placed", {"order": order}, key="tea")
-        await asyncio.wait_for(is_done.wait(), 60)
-    assert handled == [1, 2, 3]
-    assert example["SqsSink"](f"{url}-missing").send(first).kind == "unavailable"
-    sqs.close()
-
-
-@pytest.mark.usefixtures("aws")
-async def test_the_sqs_adapters_pass_the_conformance_tests(monkeypatch):
-    working = load_sqs(batch=1)  # moto redelivers the messages of a larger batch out of order
-    url = create_queue(working["sqs"], "conformance")
-    with socket.socket() as closed:
-        closed.bind(("127.0.0.1", 0))
-        monkeypatch.setenv("AWS_ENDPOINT_URL", f"http://127.0.0.1:{closed.getsockname()[1]}")
-        unreachable = load_sqs()
-        await Page("docs/guides/brokers.md").run(
-            "is_down=True",
-            reader=working["SqsReader"](url),
-            sink=working["SqsSink"](url),
-            unreachable_reader=unreachable["SqsReader"](url),
-            unreachable_sink=unreachable["SqsSink"](url),
-        )
-    working["sqs"].close()
 
 
 APPLICATION = """

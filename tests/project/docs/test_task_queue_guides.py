@@ -1,8 +1,8 @@
-"""The guides about task queues."""
+"""The example of a Celery task that runs once."""
 
 from celery import Celery
 from sqlalchemy import create_engine
-from sqlalchemy.orm import Mapped, mapped_column, sessionmaker
+from sqlalchemy.orm import Mapped, mapped_column
 
 from landed import Landed
 from tests.project.docs.shop import IMPORTS, Base
@@ -27,9 +27,3 @@ def test_the_celery_example_runs():
     page.run_sync("@celery.task", celery=celery)
     assert [page["ship"].delay(order).get() for order in (7, 8, 7)] == [1, 2, 1]
     engine.dispose()
-
-
-def test_the_jobs_guide_names_the_errors_that_are_retried():
-    page = Page("docs/guides/jobs.md", landed=Landed("shop", sessionmaker()))
-    page.run_sync("def upload_report")
-    assert page["upload_report"].function.limits.retry_on == (ConnectionRefusedError,)

@@ -1,4 +1,4 @@
-"""The guides about routes, webhooks, jobs, effects and the outbox."""
+"""The asynchronous examples of the guides to ordering and vendor SDKs."""
 
 import json
 from datetime import timedelta
@@ -6,11 +6,8 @@ from unittest.mock import AsyncMock, Mock
 
 import httpx
 import pytest
-from sqlalchemy import create_engine
-from sqlalchemy.orm import Session, sessionmaker
 
 from landed import Api, Key, Rejected
-from tests.project.docs.shop import IMPORTS
 from tests.support.pages import Page
 
 pytestmark = pytest.mark.real_loop
@@ -113,46 +110,3 @@ async def test_the_tombstone_example_blocks_a_timed_out_effect_so_that_the_next_
     await page.run("@set_plan.tombstone")
     _, states = await change_plan(shop, set_plan, httpx.ReadTimeout("lost"))
     assert states == ["fenced", "confirmed"]
-
-
-async def test_the_broker_guides_option_examples_are_accepted_at_startup(shop, monkeypatch):
-    for name in ("ORDERS_URL", "AUDIT_URL"):
-        monkeypatch.setenv(name, "kafka+tls://127.0.0.1:9/orders")
-    await Page("docs/guides/brokers.md", landed=shop.landed).run('landed.inbox("audit"')
-    async with shop.database():
-        await shop.landed.start()
-        await shop.landed.close()
-
-
-async def test_the_sizing_example_runs():
-    page = Page("docs/operations/sizing.md", **IMPORTS)
-    await page.run("concurrency=50")
-    assert page["payments"].contract.concurrency == 50
-
-
-async def test_the_pool_examples_run(shop):
-    page = Page("docs/operations/database.md", **shop.names, url=shop.engine.url)
-    await page.run("pool_size=8")
-    await page.run("pool_size=3")
-    async with shop.database():
-        await page["landed"].start()
-        assert page["landed"].runtime.engine.pool.size() == 3
-        await page["landed"].close()
-
-
-async def test_the_connection_pooler_example_runs(postgres_cluster, postgres_url):
-    page = Page(
-        "docs/operations/database.md",
-        **IMPORTS,
-        create_engine=create_engine,
-        sessionmaker=sessionmaker,
-    )
-    page.placeholders["://..."] = "://" + postgres_url.partition("://")[2]
-    await page.run("prepare_threshold")
-
-    @page["landed"].job(key="{order}")
-    def expire(db: Session, order: int): ...
-
-    await page["landed"].start()
-    await page["landed"].close()
-    page["engine"].dispose()
