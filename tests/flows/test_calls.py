@@ -112,6 +112,49 @@ async def test_an_effects_own_rejection_keeps_its_code_and_class(shop, status):
         assert (await label.get(1)).value["code"] == "undeliverable"
 
 
+@on_sqlite
+async def test_the_attributes_of_a_rejection_are_not_stored_outside_a_flow(shop, app_db):
+    @shop.landed.effect(shop.api, key="{order}")
+    async def label(api, order: int):
+        await api.post("/label")
+        raise Undeliverable("a secret")
+
+    shop.statuses = {"/label": 422}
+    async with shop:
+        await shop.do(label.later, 1)
+        assert (await label.get(1)).value["code"] == "undeliverable"
+    with app_db.engine.connect() as conn:
+        dump = "".join(conn.connection.driver_connection.iterdump()).lower()
+    assert b"undeliverable".hex() in dump
+    assert b"a secret".hex() not in dump
+
+
+CYCLE = []
+CYCLE.append(CYCLE)
+
+
+@pytest.mark.slow_after_first
+@on_sqlite
+@pytest.mark.parametrize("country", [CYCLE, {(1, 2): 3}, object()], ids=["cycle", "keys", "object"])
+async def test_an_attribute_that_cannot_be_stored_does_not_hide_a_rejection(shop, country):
+    @shop.landed.effect(shop.api, key="{order}")
+    async def label(api, order: int):
+        await api.post("/label")
+        error = Undeliverable(country)
+        error.carrier = "post"
+        raise error
+
+    def body(flow, order):
+        try:
+            return flow.call(label, order)
+        except Undeliverable as e:
+            return [e.carrier, hasattr(e, "country")]
+
+    shop.body, shop.statuses = body, {"/label": 422}
+    async with shop:
+        assert (await shop.start()).value == ["post", False]
+
+
 class Label(BaseModel):
     tracking_code: str = Field(alias="trackingCode")
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import logging
 from collections.abc import Mapping
 from contextlib import suppress
@@ -26,8 +27,8 @@ def own_attributes(error: Rejected) -> dict[str, Any]:
     """Return the attributes that a subclass has added, as JSON data. A value that JSON cannot hold is lost."""
     attributes = {}
     for name in vars(error).keys() - _FIELDS:
-        with suppress(TypeError):
-            attributes[name] = msgspec.to_builtins(getattr(error, name))
+        with suppress(TypeError, ValueError, RecursionError):
+            attributes[name] = json.loads(json.dumps(msgspec.to_builtins(getattr(error, name))))
     return attributes
 
 

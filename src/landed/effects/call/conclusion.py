@@ -117,7 +117,7 @@ def conclude_attempt(
             pending = outcome_of_status(
                 status,
                 executed.code,
-                encode_rejection(error),
+                encode_rejection(error, is_awaited=effect.is_awaited),
                 is_handled=False,
                 is_rejection=True,
             )
@@ -183,7 +183,7 @@ def conclude_attempt(
         return outcome
     if isinstance(outcome, RejectedByApi):
         if isinstance(error, Rejected) and outcome.result == error.document():
-            return outcome._replace(result=encode_rejection(error))
+            return outcome._replace(result=encode_rejection(error, is_awaited=effect.is_awaited))
         return outcome._replace(result=encode_excerpt(outcome.result))
     return outcome._replace(result=encode_value()) if isinstance(outcome, EXECUTED) else outcome
 
