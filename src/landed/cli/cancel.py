@@ -53,6 +53,11 @@ def function(
 
     Pause the function first, or workers keep starting its work. You can interrupt this command and run it again.
 
+    The preview prints a command with --as-of and --at-most, which limit it to the calls that were counted. Those
+    are cancelled even if they were rescheduled or enqueued again since. On PostgreSQL, the preview leaves out work
+    that is newer than an open transaction of the same role that has enqueued work. The work of any other open
+    transaction, as on SQLite, is cancelled too, unless it raises the count above --at-most.
+
     Example: landed cancel function remind --app shop:landed --reason "enqueued twice" --yes
     """
     from landed.ops.triage import cancellation

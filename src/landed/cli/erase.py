@@ -103,6 +103,21 @@ def _erase(
     is 1 if nothing matches, if --caller has no response, or if data was left despite --yes.
     You can interrupt this command and run it again.
 
+    It misses work that has the value only in its payload, result, error or order key. Unless their own keys
+    match, it also misses a message that was published outside a matching handler or job, work that an effect's
+    function enqueued or that a task started with `now`, and a debounced job into which a call was merged.
+    Of a flow, it misses the events that sent its signals. Erase these by their ids.
+
+    It cannot follow a link through work that retention has deleted. Once the payload is gone, it cannot split an
+    ambiguous key, such as ann-marie-2 under {user}-{plan}, so pass --names the first time. That option does not
+    reach a tenant's name, a fence's key, an aggregate's id in a projection, or an operator's reason for a pause
+    or a whole incident.
+
+    A redelivery of an erased event is not stored. The exception, without --names, is an event that was ignored
+    at first and has a handler by then. If events have no subjects, an erasure covers all conflicts under their id.
+
+    If your application uses only `landed.run`, pass --app instead of --database.
+
     Example: landed erase order/77 --database sqlite:///app.db --yes --reason "request of May 3"
 
     Example: landed erase card/7 --aggregate --app shop:landed --yes

@@ -50,6 +50,9 @@ def _explain(
     The history includes the work that enqueued them, and the work that they enqueued. A step's own id shows only that step.
     With --app, it also shows an aggregate's history, and with --reveal its state.
 
+    It shows up to 100 steps, and follows their causes five steps back. Through a job that serves many subjects, it
+    also shows their steps. It says if retention has deleted a step's cause, or a step with exactly this key.
+
     Example: landed explain order/77 --database sqlite:///app.db
     """
     from landed.cli.aggregate_history import explain_aggregate

@@ -136,6 +136,12 @@ def _replay(
     repeat one under a new key is held with an incident. A range beyond retention is rejected.
     The exit code is 1 if an event of the manifest is missing, or if retention deleted an event during the run.
 
+    Events are replayed in the order of their receipt. Those that different processes received are ordered by their
+    hosts' clocks. An interrupted command prints the --since with which to continue.
+
+    In a dry run, `later`, `publish`, `cancel`, `reschedule` and an aggregate's command raise in any other transaction
+    than the handler's. That check misses a thread without the handler's context variables, as in a ThreadPoolExecutor.
+
     Example: landed replay stripe --since 2026-05-03T04:00Z --dry-run --app shop:landed
 
     Example: landed replay stripe --since 2026-05-03T04:00Z --type invoice.paid --approved-by ann

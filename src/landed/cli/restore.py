@@ -70,6 +70,10 @@ def _restore(
     Effects that may have run since the backup are marked as unknown. New effects get new idempotency keys, so
     a reused id cannot receive a lost effect's result. You can interrupt this command and run it again.
 
+    Run it even if Landed has detected no restore. Detection misses a loss of less than 15 seconds before a crash,
+    and the disk snapshot of a PostgreSQL server that was shut down, unless a worker stays running. On SQLite, it can
+    miss a backup that is restored with its -landed file, and a file that is mounted without its directory.
+
     Example: landed restore --app shop:landed --reason "disk failure, backup of Monday" --yes
     """
     from landed.ops.controls import restores

@@ -2,6 +2,10 @@
 
 Each child repeats the parent's command line in a new interpreter, so ``manage.py`` and ``flask`` set
 it up as usual. The parent opens no database. supervised.py has the child's side, and lists the messages.
+
+The first child starts alone. If it cannot, or if any child has a configuration error, the command ends with
+that error. A stuck child retires: it claims no more tasks, and finishes its others beside its replacement.
+Only one retires at a time. The children die with the parent.
 """
 
 from __future__ import annotations

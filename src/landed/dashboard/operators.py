@@ -54,5 +54,5 @@ def check_auth(auth: Callable[..., object] | None) -> None:
         raise ConfigurationError(
             f"auth={getattr(auth, '__name__', auth)} uses Depends, but the dashboard calls it with only "
             "the request. Pass a function such as `def staff(request: Request) -> Operator | None`, "
-            "which opens its own session. See docs/frameworks/fastapi.md."
+            "which opens its own session."
         )

@@ -2,7 +2,8 @@
 
 Retention deletes a row and writes its marker in one transaction, so every snapshot contains at least
 one of them. An insert therefore checks for both in a single statement (``is_new``). The unique index
-alone is not enough on PostgreSQL: an insert that waits for a concurrent delete would succeed.
+alone is not enough on PostgreSQL: an insert that waits for a concurrent delete would succeed. This
+assumes that no transaction above READ COMMITTED stays open for a whole retention period.
 
 A row takes precedence over its marker. Read the row first, and the marker only if there is no row.
 """

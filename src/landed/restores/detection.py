@@ -327,7 +327,7 @@ def _record_restore(
     if is_failover:
         _LOG.warning(
             "%s, so the latest commits may be lost. Effects that may have run are treated as "
-            "unknown. See docs/operations/cluster.md.",
+            "unknown. Run `landed incidents list`.",
             loss.evidence,
         )
         report_lost_events(db, restore)
