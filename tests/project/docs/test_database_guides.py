@@ -67,7 +67,7 @@ def test_the_serverless_example_runs(postgres_cluster, postgres_url, monkeypatch
     url = make_url(postgres_url).set(drivername="postgresql+psycopg").render_as_string(False)
     monkeypatch.setenv("DATABASE_URL", url)
     assert run(["migrate", "--database", url]) == 0
-    page = Page("docs/operations/database.md", **IMPORTS, **NAMES, NullPool=NullPool)
+    page = Page("docs/operations/hosting.md", **IMPORTS, **NAMES, NullPool=NullPool)
     page.run_sync("worker=False", create_engine=create_engine, sessionmaker=sessionmaker)
     app, landed, engine = page["app"], page["landed"], page["engine"]
     Base.metadata.create_all(engine)

@@ -78,7 +78,7 @@ def test_failures_and_incidents_of_a_worker_reach_sentry(tmp_path):
             self.send_response(200)
             self.end_headers()
 
-    page = Page("docs/operations/monitoring.md")
+    page = Page("docs/operations/logging.md")
     setup = page.source("sentry_sdk.init").replace("else 0.1", "else 1.0")
     (tmp_path / "shop.py").write_text(APPLICATION.replace("SETUP", setup))
     with ThreadingHTTPServer(("127.0.0.1", 0), Sentry) as server:
@@ -117,7 +117,7 @@ async def test_the_structlog_recipe_adds_the_attempt_to_the_lines_of_a_job():
     engine = create_engine("sqlite:///shop.sqlite")
     sessions = sessionmaker(engine)
     landed = Landed("shop", sessions)
-    page = Page("docs/operations/monitoring.md", landed=landed)
+    page = Page("docs/operations/logging.md", landed=landed)
     page.run_sync("import structlog")
     contexts = []
 
