@@ -30,7 +30,8 @@ def order_function(
     paths = FIELD_PATH.findall(order_by)
     if not paths:
         raise ConfigurationError(
-            f'{source}: {option}={order_by!r} names no field of event.object. Write {option}="{{{order_by}}}".'
+            f"{source}: {option}={order_by!r} names no field of event.object. For a field, write "
+            f'{option}="{{{order_by}}}". For a constant, write {option}=lambda event: {order_by!r}.'
         )
 
     def key(event: ReceivedEvent[Any]) -> str | None:

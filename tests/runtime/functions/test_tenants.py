@@ -174,6 +174,17 @@ def test_an_invalid_tenant_configuration_raises_a_configuration_error(app):
         Landed("tests", app.sessions).webhooks(Stripe(SECRET), tenant="{account}")
 
 
+@on_sqlite
+async def test_the_error_for_a_constant_tenant_advises_a_function_that_works(app):
+    with pytest.raises(ConfigurationError, match="For a constant") as raised:
+        app.source("acme")
+    app.source(eval(str(raised.value).rpartition("write tenant=")[2].removesuffix(".")))
+    await app.landed.start()
+    await asyncio.to_thread(app.deliver, {})
+    await settle(app.landed)
+    assert app.ran == [("acme", "evt_1")]
+
+
 @pytest.mark.slow
 async def test_deduplication_stays_per_tenant_after_retention_has_deleted_the_work(app, app_db):
     ship, charge = app.job(), app.effect()
