@@ -47,17 +47,6 @@ def test_the_example_of_run_with_an_effect_refunds_once(shop, requests_page):
         assert harness.sent(page["refund"]) == [{"order": 7, "payment": "pi_1"}]
 
 
-def test_the_examples_of_once_replay_a_response_and_repeat_only_a_failure(shop, requests_page):
-    page = requests_page
-    page.run_sync("def subscribe", send_confirmation=(send := Mock()))
-    page.run_sync("def pay(", charge=Mock(side_effect=[Rejected("down", status=503), "ch_1"]))
-    with shop.harness(page):
-        assert [post(page, "/subscriptions?plan=pro").json() for _ in range(2)] == [{"id": 1}] * 2
-        assert send.call_count == 1
-        statuses = [post(page, "/orders/1/payment", "pay").status_code for _ in range(3)]
-        assert statuses == [503, 201, 201]
-
-
 def test_guests_have_separate_idempotency_keys_that_survive_a_login(shop, requests_page):
     page = requests_page
     page.run_sync("def check_out")
@@ -68,10 +57,21 @@ def test_guests_have_separate_idempotency_keys_that_survive_a_login(shop, reques
 
 
 def test_a_rejection_after_run_keeps_the_functions_write(shop):
-    page = Page("docs/reference/requests.md", **shop.names, Session=Session, Key=Key)
+    page = Page("docs/guides/requests.md", **shop.names, Session=Session, Key=Key)
     page.run_sync("def check_code", Rejected=Rejected)
     with shop.harness(page, Order(id=7)):
         for _ in range(2):
             with shop.sessions() as db, pytest.raises(Rejected, match="wrong_code"):
                 page["confirm"](db, Key.shared("a"), 7, "0000")
         assert shop.column(Order.attempts) == [1]
+
+
+def test_the_examples_of_once_replay_a_response_and_repeat_only_a_failure(shop, requests_page):
+    page = Page("docs/guides/once.md", **requests_page.names)
+    page.run_sync("def subscribe", send_confirmation=(send := Mock()))
+    page.run_sync("def pay(", charge=Mock(side_effect=[Rejected("down", status=503), "ch_1"]))
+    with shop.harness(page):
+        assert [post(page, "/subscriptions?plan=pro").json() for _ in range(2)] == [{"id": 1}] * 2
+        assert send.call_count == 1
+        statuses = [post(page, "/orders/1/payment", "pay").status_code for _ in range(3)]
+        assert statuses == [503, 201, 201]
