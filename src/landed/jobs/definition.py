@@ -166,6 +166,7 @@ class TaskDefinition[S](ABC):
         ``False`` at once.
 
         Raises:
+            ConfigurationError: ``after`` is invalid, or has no time zone.
             PayloadMismatchError: A job tried to reschedule itself.
         """
         db, args = self._runtime.enqueuer.split_session(f"{self.name}.reschedule", args)

@@ -96,9 +96,12 @@ class JobOptions(TaskOptions, total=False):
         key: A template over the arguments, such as ``"{order}/{part}"``. The job then runs
             only once for each key, permanently. By default, every ``later`` creates a job.
         debounce: Merge calls with equal arguments while a job with those arguments has not
-            started. A later call creates a new job, which runs after the earlier one.
+            started. A later call creates a new job, which waits until the earlier one has succeeded or
+            used up its retries. If the new job succeeds, a failed earlier one is cancelled with its incident.
+            ``cancel`` cancels all merged calls.
         cron: A five-field cron expression. The job then runs once per scheduled time
-            across all workers. It may take that time as a ``datetime`` parameter.
+            across all workers. It may take that time as its only argument. A parameter with a default
+            must be named ``tick`` or be annotated as a plain ``datetime``.
         timezone: The time zone of ``cron``, such as ``"Europe/Berlin"``. Defaults to
             ``TIME_ZONE`` with Django, and otherwise to UTC.
         run_missed: Make up for every scheduled run that was missed while no worker was
@@ -223,10 +226,12 @@ class Job[**P](TaskDefinition[JobStatus]):
         Args:
             args: Your session (omit it with Django), then the function's other arguments.
                 A cron job takes a ``datetime``, which need not match its schedule.
+                Arguments pass through JSON. A dict keeps its order, and a tuple arrives as a list unless
+                its parameter is annotated as a tuple.
             kwargs: The function's keyword arguments. For a delay, see :meth:`options`.
 
         Raises:
-            ConfigurationError: The check at startup has rejected this release because of this job.
+            ConfigurationError: The check at startup has rejected this version because of this job.
             KeyEndedError: The key's job was cancelled. The replay or retry of a task that has
                 enqueued the key before does not raise.
             PayloadMismatchError: The key was already enqueued with other arguments or for another

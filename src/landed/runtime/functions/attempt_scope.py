@@ -39,10 +39,14 @@ class Attempt:
         key: The key or id of the job or effect, or the sender's id of the event. A ``done`` function
             has the key of its effect. ``None`` for a batch of several tasks.
         number: The number of the attempt, from 1. An attempt that is not counted, such as one that a
-            shutdown has rolled back, has the same number as the next.
+            shutdown has rolled back or that has raised ``Snooze``, has the same number as the next. With
+            the default retries, it restarts at 1 after a ``Snooze`` that comes at least an hour after the last
+            failure, or after twice the ``backoff`` if that is longer. That also closes the task's incident.
         tenant: The tenant of the work, or ``None``.
         is_last: Whether its retries are used up, so that Landed stops if this attempt fails. ``Snooze``
-            and a 429 use none. An effect can end earlier, as at its deadline.
+            and a 429 use none. The default retries last three days. It is false for a batch of
+            several tasks. Landed can also stop earlier, as at an effect's deadline or after an
+            error that ``retry_on=`` does not name.
     """
 
     kind: AttemptKind

@@ -24,7 +24,8 @@ class LimitOptions(TypedDict, total=False):
         retries: Retries after the first failed attempt, 0 or more. When they are exhausted, Landed opens
             an incident and stops. Without this option, a job, handler or ``done`` function gets an
             incident after 9 retries, and is then retried with growing delays for three days. A run
-            that has sent a mail is repeated only with this option.
+            that has sent a mail is repeated only with this option. Without it, a deploy or a recovery of the
+            function also shortens a waiting retry's delay, unless you chose that delay.
         backoff: Delay before the first retry, as a ``timedelta`` or seconds, 0 or more. The delay doubles
             with each retry, up to 10 minutes (or ``backoff``, if longer), plus up to 25% of jitter.
         timeout: Time limit of one attempt, as a ``timedelta`` or seconds, more than 0. A job, handler or
@@ -53,8 +54,8 @@ class TaskOptions(LimitOptions, total=False):
             function is called again with each task alone. On SQLite, every batch has one task.
         retry_on: An exception class, or a tuple of them. It needs ``atomic=False``. Only these errors, their
             subclasses and ``Retry`` are retried, and a timeout counts as a ``TimeoutError``. Any other failure
-            opens an incident at once. So does a crash or a shutdown that interrupts the function. An effect's
-            ``retry_on`` matches no subclasses, because it must prove that nothing was executed.
+            opens an incident at once, including an ``ExceptionGroup``, a crash, and a shutdown that interrupts the
+            function. An effect's ``retry_on`` matches no subclasses, because it must prove that nothing was executed.
     """
 
     atomic: bool

@@ -19,7 +19,8 @@ _POLL_S: Final = 0.02
 class SentMail:
     """The mails of one call, also from the tasks and threads that work for it.
 
-    A mail counts from the moment that its text is sent, because the server's reply may be lost.
+    A mail counts from the moment that its text is sent, because the server's reply may be lost. It does not count
+    if the server rejects it, or if a logging handler, an ``around`` hook or a receiver of ``task_finished`` sends it.
     """
 
     __slots__ = (
