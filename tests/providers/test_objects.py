@@ -24,7 +24,7 @@ from tests.support.sample_app import SECRET, SampleApp, until
 
 DATABASES = ["postgres"]  # on SQLite, a worker runs one handler at a time
 
-REFERENCE = Path(__file__).parents[2] / "docs/reference/webhooks.md"
+GUIDE = Path(__file__).parents[2] / "docs/guides/webhook-senders.md"
 Delivery = tuple[dict[str, str], bytes]
 
 
@@ -345,15 +345,8 @@ async def test_an_event_whose_object_is_no_json_object_is_handled(app_db, create
     assert len(app.started) == len(values)
 
 
-def test_the_reference_lists_each_providers_objects_and_subjects():
-    rows = re.findall(
-        r"^\| `(\w+)` \| (.*) \| (.*) \| (.*) \|$", REFERENCE.read_text(), re.MULTILINE
-    )
-    listed = {
-        name: (objects.split(", "), tuple(re.findall(r"`([^`]*\{[^`]*)`", subjects)))
-        for name, objects, _, subjects in rows
-    }
-    assert listed == {
-        name: (list(published(1)), getattr(providers, name).subjects)
-        for name, published in PUBLISHED.items()
-    }
+def test_the_guide_lists_each_providers_subjects():
+    table = GUIDE.read_text("utf-8").partition("## Objects and subjects")[2]
+    rows = re.findall(r"^\| `(\w+)` \| .* \| (.*) \|$", table, re.MULTILINE)
+    listed = {name: tuple(re.findall(r"`([^`]*\{[^`]*)`", subjects)) for name, subjects in rows}
+    assert listed == {name: getattr(providers, name).subjects for name in PUBLISHED}

@@ -66,7 +66,6 @@ SOURCE_OPTIONS = {"ignore": "ignore=[", "order_by": "order_by=lambda"}
 def test_a_hand_written_webhook_route_accepts_only_signed_events(shop, option):
     page = Page("docs/guides/webhooks.md", **shop.names, Stripe=Stripe, app=FastAPI())
     page.run_sync(SOURCE_OPTIONS[option])
-    page = Page("docs/reference/webhooks.md", **page.names)
     page.run_sync("async def hook")
     event = {"id": "evt_1", "type": "invoice.paid", "data": {"object": {"customer": "c"}}}
     body = json.dumps(event).encode()
@@ -78,7 +77,7 @@ def test_a_hand_written_webhook_route_accepts_only_signed_events(shop, option):
 
 
 def test_the_examples_of_other_senders_verify_and_identify_events(shop, caplog):
-    page = Page("docs/guides/webhooks.md", **shop.names, ACME_SECRET=b"secret")
+    page = Page("docs/guides/webhook-senders.md", **shop.names, ACME_SECRET=b"secret")
     page.run_sync("def verify")
     page.run_sync("def read_parcel")
     body = b'{"id": "1", "type": "moved", "parcel": "P1"}'
@@ -103,7 +102,7 @@ def test_the_examples_of_other_senders_verify_and_identify_events(shop, caplog):
 def test_the_examples_of_a_changing_body_ignore_only_the_volatile_field(
     shop, name, encode, expected
 ):
-    page = Page("docs/guides/webhooks.md", **shop.names, ACME_SECRET=b"secret")
+    page = Page("docs/guides/webhook-senders.md", **shop.names, ACME_SECRET=b"secret")
     page.run_sync("def verify")
     page.run_sync("crm = ")
     page.run_sync("def read_form")
@@ -124,7 +123,9 @@ def test_the_examples_of_a_changing_body_ignore_only_the_volatile_field(
 
 
 def test_the_example_routes_echo_a_handshake_and_receive_a_batch(shop):
-    page = Page("docs/guides/webhooks.md", **shop.names, ACME_SECRET=b"secret", app=FastAPI())
+    page = Page(
+        "docs/guides/webhook-senders.md", **shop.names, ACME_SECRET=b"secret", app=FastAPI()
+    )
     page.run_sync("def verify")
     page.run_sync("def read_batch")
     page.run_sync("def handshake", VERIFY_TOKEN=b"right")
