@@ -24,7 +24,7 @@ async def test_the_outgoing_webhooks_example_signs_requests_and_deactivates_an_e
         pass
 
     names = {"Base": Own, "Mapped": Mapped, "mapped_column": mapped_column}
-    page = Page("docs/guides/outbox.md", **shop.names, **names)
+    page = Page("docs/guides/customer-webhooks.md", **shop.names, **names)
     page.placeholders["hours=12"] = "minutes=10"
     await page.run("class Endpoint")
     await page.run("async def send_webhook")
