@@ -76,6 +76,10 @@ class Celery(celery.Celery):  # type: ignore[misc]
 
     With Django, that applies to every call, such as ``delay``. With SQLAlchemy, it applies to :meth:`later`.
 
+    A task whose class defines ``apply_async`` and one of ``after_return``, ``on_success`` and ``on_failure`` may
+    take a lock that only its end frees. It is sent at once, and :meth:`later` raises ``TypeError``. If the class
+    takes no lock, give it ``discard_on_rollback = True``.
+
     Args:
         args: As for ``celery.Celery``.
         landed: Your ``Landed`` object. With Django, leave it out, unless the project has several. Then

@@ -1,4 +1,4 @@
-"""The tests that the testing guide shows."""
+"""The tests that the guides to testing show."""
 
 import asyncio
 import sys
@@ -47,7 +47,7 @@ def test_the_harness_examples_pass_one_after_another_on_one_database(monkeypatch
 def test_the_example_of_a_faulty_api_passes():
     engine = create_engine("sqlite:///shop.sqlite")
     landed = Landed("shop", sessions := sessionmaker(engine))
-    page = Page("docs/guides/testing.md")
+    page = Page("docs/guides/crash-tests.md")
     page.run_sync("with FaultyApi()")
     page["test_a_lost_response_charges_once"](landed, sessions)
     asyncio.run(landed.close())
@@ -69,7 +69,7 @@ def test_the_crash_test_example_passes(crash_test, tmp_path):
 
         return SimpleNamespace(landed=landed, sessions=sessions)
 
-    page = Page("docs/guides/testing.md", create_shop=create_shop, Payment=Payment)
+    page = Page("docs/guides/crash-tests.md", create_shop=create_shop, Payment=Payment)
     page.run_sync("def make_app")
     page["test_an_invoice_is_recorded_once"](crash_test, tmp_path)
     assert len(engines) > 2, "the application was restarted after each crash"

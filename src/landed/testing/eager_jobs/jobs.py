@@ -64,6 +64,18 @@ def eager(landed: Landed, *, raise_errors: bool = True) -> Iterator[None]:
     and pass through JSON. Delays are ignored, so retries follow at once, until a worker would open an
     incident. Schedules, effects, flows, handlers and messages do not run. Within a :func:`harness`, it has no effect.
 
+    - Jobs run in the order of their calls, and each batch has one item. ``get``, ``cancel`` and ``reschedule``
+      see the jobs of this block. Effects and messages are stored in your test's database.
+    - A job that a job enqueues runs after it, or inside its commit with ``atomic=False``. The first job never
+      sees the second one's failure.
+    - A job runs on the committing thread. So ``signal.signal`` works here and fails in a worker, and a job
+      waits forever for a lock of your test's other open transaction.
+    - An ``async def`` job that a synchronous session commits runs on a new event loop, so an async engine
+      needs ``NullPool``.
+    - In a Django ``TestCase``, a job runs at the end of your outermost ``atomic`` block that has a savepoint,
+      or else at once. The ``on_commit`` functions of a job with ``atomic=False`` need ``captureOnCommitCallbacks``.
+      A failure drops the ``on_commit`` functions that were registered after the last ``later``.
+
     Args:
         landed: The application.
         raise_errors: Whether the commit raises a job's final failure, after all other jobs have run.
