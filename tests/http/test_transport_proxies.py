@@ -68,7 +68,7 @@ async def pay_async(api, order: int):
 
 
 async def test_effects_and_an_outbox_present_a_client_certificate_through_a_proxy(app, bank):
-    page = Page("docs/reference/http-client.md", ssl=ssl, Api=Api, BANK=bank.url, PROXY=bank.proxy)
+    page = Page("docs/guides/http-client.md", ssl=ssl, Api=Api, BANK=bank.url, PROXY=bank.proxy)
     await page.run("load_cert_chain", BANK_CA=bank.pem, CLIENT_CERTIFICATE=bank.pem)
     effects = [app.landed.effect(page["bank"], key="{order}")(one) for one in (pay, pay_async)]
     options = {"verify": page["tls"], "proxy": bank.proxy}

@@ -21,9 +21,13 @@ class Result:
         succeeded: ``True`` if the effect succeeded. ``False`` if it was not executed and never will be.
             It is ``None`` only in the result of ``get``, in an ``OutcomePendingError``, and in a ``done``
             function with ``handles_given_up=True``. The effect may then have been executed, or may still be.
-        value: The function's return value. For an HTTP response or a rejection, this is the JSON body of
-            the API's response. ``None`` after the retention period. Reading this attribute raises
-            ``LookupError`` if the function returned nothing, or a value that exceeds 32 MiB or has no JSON form.
+        value: The function's return value, stored as JSON. For an HTTP response, an SDK's object or a
+            rejection, this is the body of the recorded response. ``None`` after the retention period.
+            Reading it raises ``LookupError`` if the function returned nothing, or a value that exceeds
+            32 MiB or has no JSON form, such as bytes. The effect has still succeeded, so store such content
+            elsewhere, and return its address. Only the first 64 KiB of a rejection's body are stored, and
+            of a response at an ``Api`` with ``public_only=True``. A longer body arrives as a string, or as
+            ``None`` if it was too large to read.
         arguments: The arguments by name, as their annotated types. Empty after the retention period.
         state: For a finished effect, ``confirmed``, ``rejected``, ``cancelled``, ``fenced`` (superseded by
             a newer version) or ``given_up`` (it may have been executed). Otherwise ``pending`` (no attempt

@@ -154,7 +154,8 @@ def observe(api: ObservedApi, client: Any, *, is_strict: bool) -> tuple[Any, Obs
     else:
         raise ConfigurationError(
             f"Api {api.name}: record() takes a requests.Session, a boto3 client, or an httpx or "
-            f"httpx2 transport, not a {type(client).__name__}. See docs/guides/vendor-sdks.md."
+            f"httpx2 transport, not a {type(client).__name__}. If the SDK exposes none of these, omit "
+            "via=, and declare its errors with retry_on=, fail_on= and on_unknown=."
         )
     return client, observer
 

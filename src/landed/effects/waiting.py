@@ -134,7 +134,7 @@ def check_no_transaction(name: str) -> None:
     if is_in_managed_transaction():
         raise ConfigurationError(
             f"{name} waits for another system, but Landed's transaction is open here. Wait in the "
-            "route, after `landed.run(...)` has returned. See docs/guides/payments.md."
+            "route, after `landed.run(...)` has returned."
         )
 
 

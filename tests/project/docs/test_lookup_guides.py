@@ -6,6 +6,7 @@ from datetime import timedelta
 import httpx
 import pytest
 
+from landed.providers import PayPal
 from tests.project.docs.harness_shop import shop
 from tests.project.docs.shop import Order
 from tests.support.pages import Page
@@ -32,11 +33,11 @@ def pay_out(shop, page, first_status):
         return httpx.Response(201, json={})
 
     with shop.harness() as harness:
-        harness.respond(page["pay_out"], bank)
+        harness.respond(page["wire"], bank)
         with shop.sessions.begin() as db:
-            page["pay_out"].later(db, 7, 500)
+            page["wire"].later(db, 7, 500)
         harness.settle(after=timedelta(minutes=30))
-        return len(writes), page["pay_out"].get_sync(7).succeeded
+        return len(writes), page["wire"].get_sync(7).succeeded
 
 
 @pytest.mark.slow
@@ -45,24 +46,23 @@ def pay_out(shop, page, first_status):
     [("paid", True), ("failed", None), ("pending", None), ("canceled", None)],
 )
 def test_the_lookup_example_finds_a_payout_and_never_resends_it(shop, status, succeeded):
-    page = Page("docs/guides/ordering.md", **shop.names)
-    page.run_sync("def pay_out")
+    page = Page("docs/guides/unknown-outcomes.md", **shop.names)
+    page.run_sync("def wire")
     assert pay_out(shop, page, status) == (1, succeeded)
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("status", "expected"), [("failed", (2, True)), ("pending", (1, None))])
 def test_the_lookup_example_with_final_after_resends_only_a_failed_payout(shop, status, expected):
-    page = Page("docs/guides/ordering.md", **shop.names)
-    page.placeholders["@pay_out.lookup\n"] = "\n"
-    page.run_sync("def pay_out")
-    page.run_sync("final_after=")
+    page = Page("docs/guides/unknown-outcomes.md", **shop.names)
+    page.placeholders["@wire.lookup"] = "@wire.lookup(final_after=600)"
+    page.run_sync("def wire")
     assert pay_out(shop, page, status) == expected
 
 
 @pytest.mark.parametrize("status", ["succeeded", "requires_payment_method"])
 def test_the_checkouts_lookup_finds_only_a_paid_charge_after_a_500(shop, status):
-    page = Page("docs/guides/payments.md", **shop.names, User=object, current_user=int, get_db=int)
+    page = Page("docs/guides/payments.md", **shop.names)
     page.placeholders = {"@charge.done(handles_given_up=True)": "", "@router.post": "# "}
     page.run_sync("def open_payment")
     page.run_sync("def find_charge")
@@ -86,17 +86,16 @@ def test_the_checkouts_lookup_finds_only_a_paid_charge_after_a_500(shop, status)
     )
 
 
-def test_the_stripe_adyen_and_paypal_webhook_examples_run(shop):
+def test_the_adyen_and_paypal_webhook_examples_run(shop):
     page = Page(PROVIDERS, **shop.names)
     page.run_sync("import os")
-    page.run_sync("catch_up_every=")
     page.run_sync("import Adyen")
-    page.run_sync("import PayPal")
+    paypal = shop.landed.webhooks(PayPal())
     with shop.harness(Order(id=7), Order(id=8)) as harness:
         for order, success in ((7, "true"), (8, "false")):
             item = {"merchantReference": str(order), "success": success}
             harness.receive(page["adyen"], "AUTHORISATION", item)
-        harness.receive(page["paypal"], "PAYMENT.CAPTURE.COMPLETED", {})
+        harness.receive(paypal, "PAYMENT.CAPTURE.COMPLETED", {})
         harness.settle()
         assert shop.column(Order.paid) == [True, False]
 

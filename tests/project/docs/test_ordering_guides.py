@@ -8,6 +8,7 @@ import httpx
 import pytest
 
 from landed import Api, Key, Rejected
+from landed.providers import Stripe
 from tests.support.pages import Page
 
 pytestmark = pytest.mark.real_loop
@@ -28,7 +29,7 @@ def record(requests: list[httpx.Request], *outcomes: httpx.Response | Exception)
 
 
 async def test_the_example_of_a_fence_runs(shop):
-    page = Page("docs/reference/ordering.md", **shop.names, save_plan=(save := AsyncMock()))
+    page = Page("docs/guides/ordering.md", **shop.names, save_plan=(save := AsyncMock()))
     await page.run("landed.fence(")
     async with shop.database(), shop.sessions() as db:
         await page["landed"].run(page["set_plan"], Key.shared("new"), db, 1, "pro", 2)
@@ -37,25 +38,12 @@ async def test_the_example_of_a_fence_runs(shop):
         assert save.await_count == 1
 
 
-@pytest.mark.slow
-async def test_the_vendor_sdk_examples_run(shop):
-    page = Page("docs/guides/vendor-sdks.md", **shop.names)
-    await page.run("api.stripe.v1.refunds.create(")
-    async with shop.harness() as running:
-        running.respond(page["refund"], record(sent := []))
-        async with shop.sessions() as db:
-            await db.run_sync(page["cancel_order"], 7, "pi_1")
-        await running.settle()
-    assert [one.url.path for one in sent if one.headers["idempotency-key"]] == ["/v1/refunds"]
-
-
 async def test_the_example_effects_that_call_an_sdk_directly_succeed_with_one_call_each(shop):
     """The SDKs are replaced here. The tests of effects run the real ones."""
     sdks = Mock(**{"capture.return_value": {}, "mail.return_value": 1})
     stripe = Mock(PaymentIntent=sdks, CardError=LookupError)
     page = Page("docs/guides/vendor-sdks.md", **shop.names)
-    page.placeholders["import stripe"] = ""
-    await page.run("def capture", stripe=stripe)
+    await page.run("def capture", stripe=stripe, Stripe=Stripe)
     await page.run("def thank", send_mail=sdks.mail)
     effects = [page["capture"], page["thank"]]
     async with shop.database():
@@ -81,14 +69,14 @@ async def change_plan(shop, set_plan, *outcomes):
 @pytest.mark.slow
 async def test_the_ordered_effects_example_retries_the_first_effect_before_sending_the_second(shop):
     page = Page("docs/guides/ordering.md", **shop.names)
-    await page.run("idempotency_ttl=")
+    await page.run("idempotency_ttl=", Api=Api, timedelta=timedelta)
     sent, _ = await change_plan(shop, page["set_plan"], httpx.ConnectError("refused"))
     assert [json.loads(one.content)["plan"] for one in sent] == ["pro", "pro", "free"]
 
 
 async def test_the_ordered_effects_example_with_a_fence_sends_increasing_fence_headers(shop):
-    page = Page("docs/reference/ordering.md", **shop.names)
-    await page.run("fence=Fence()")
+    page = Page("docs/guides/ordering.md", **shop.names)
+    await page.run("fence=Fence()", Api=Api)
     sent, _ = await change_plan(shop, page["set_plan"])
     assert [one.headers["landed-fence"] for one in sent] == ["crm/user%2F7/1", "crm/user%2F7/2"]
 
@@ -106,7 +94,7 @@ async def test_the_tombstone_example_blocks_a_timed_out_effect_so_that_the_next_
     shop,
 ):
     set_plan = register_set_plan(shop, order_by="{user}", version="{revision}")
-    page = Page("docs/reference/ordering.md", **shop.names, set_plan=set_plan)
+    page = Page("docs/guides/ordering.md", **shop.names, set_plan=set_plan)
     await page.run("@set_plan.tombstone")
     _, states = await change_plan(shop, set_plan, httpx.ReadTimeout("lost"))
     assert states == ["fenced", "confirmed"]

@@ -130,7 +130,7 @@ async def test_the_guides_conditional_write_succeeds_if_it_meets_its_own_object(
 async def load_tombstone_recipe(app, client, bucket, *, has_tombstone=True):
     storage = Api("s3")
     names = {"storage": storage, "s3": storage.record(client), "BUCKET": bucket}
-    page = Page("docs/reference/ordering.md", landed=app.landed, **names)
+    page = Page("docs/guides/ordering.md", landed=app.landed, **names)
     if not has_tombstone:
         page.placeholders["@publish.tombstone"] = ""
     await page.run("def publish")

@@ -17,7 +17,7 @@ from landed.base.backoff import Jitter
 WAIT_US: Final = 1_000_000
 """The delay before an effect that could not start is checked again."""
 UNDECLARED_US: Final = 60_000_000
-"""The longest delay for an effect whose type or contract this release does not have."""
+"""The longest delay for an effect whose type or contract this version does not have."""
 UNDECLARED_CLAIMS: Final = 6
 """Postponements of such an effect before an incident is opened. They take about a minute."""
 
@@ -45,7 +45,7 @@ class Obstacle(Enum):
     AWAITS_PROBE = auto()
     """Its host is blocked, but a requested probe may end that soon."""
     MISMATCH = auto()
-    """Its stored arguments do not fit the function of this release. That opens an incident."""
+    """Its stored arguments do not fit the function of this version. That opens an incident."""
     HOST_BLOCKED = auto()
 
 
@@ -72,7 +72,7 @@ def depends_on_probe(readiness: Readiness) -> bool:
 def backoff_us(claims: int, rng: Jitter) -> int:
     """Return the delay of an effect that this worker cannot send, after this many claims.
 
-    The first delays are short, because during a rolling deploy the other release can send it.
+    The first delays are short, because during a rolling deploy the other version can send it.
     """
     longest_us = min(WAIT_US << min(claims - 1, 32), UNDECLARED_US)
     return rng.randint(longest_us // 2, longest_us)

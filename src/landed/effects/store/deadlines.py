@@ -66,7 +66,7 @@ def expire(
 
 
 def find_unresolved(conn: Connection, *, limit: int, after: UUID | None = None) -> list[UUID]:
-    """Return one page of ids of the effects whose result is not known yet.
+    """Return one batch of ids of the effects whose result is not known yet.
 
     The ids are in ascending order, starting after ``after``.
     """

@@ -172,7 +172,7 @@ def wake_successors(db: AppConnection, finished: Sequence[EffectView]) -> None:
     ordered = [effect for effect in finished if effect.order_key is not None]
     groups = defaultdict(list)
     for effect in ordered:
-        # Its own policy does not matter, because a later release may have removed latest_wins.
+        # Its own policy does not matter, because a later deploy may have removed latest_wins.
         if effect.version is not None:  # otherwise it is not committed yet, so nothing waits for it
             groups[effect.api, effect.order_policy].append(effect.effect_id)
     for (api, policy), ids in groups.items():
