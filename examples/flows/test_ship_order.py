@@ -1,4 +1,4 @@
-"""The tests that docs/guides/flows.md shows.    pytest examples/flows"""
+"""Tests of the flow in docs/guides/flows.md.    pytest examples/flows"""
 
 from importlib.util import module_from_spec, spec_from_file_location
 from pathlib import Path

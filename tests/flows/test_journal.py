@@ -153,7 +153,7 @@ async def test_a_removed_wait_is_no_timeout(shop):
         await shop.do(shop.paid.send, 1, "pi_1")
         shop.body = first
         await shop.do(shop.approved.send, 1, True)
-        assert "another release has skipped" in shop.errors()[0]
+        assert "another version has skipped" in shop.errors()[0]
         shop.body = second
         await shop.retry()
         assert (await shop.state(), len(await shop.incidents())) == ("succeeded", 1)

@@ -1,4 +1,4 @@
-"""A marketplace with flows for 3-D Secure and nightly payouts. docs/guides/flows.md explains it.
+"""A marketplace with flows for 3-D Secure and nightly payouts. docs/guides/flow-waits.md explains it.
 
 landed dev marketplace:app
 """
@@ -20,7 +20,7 @@ from landed.providers import Stripe
 
 PRICE_CENTS = 4900
 TIME_TO_PAY = timedelta(minutes=15)
-SELLERS_PER_PAGE = 1000
+SELLERS_PER_BATCH = 1000
 
 
 class Base(DeclarativeBase): ...
@@ -234,12 +234,12 @@ def start_payouts(db: Session) -> None:
 def pay_sellers(flow: Flow, run: int) -> None:
     outcomes: Counter[bool | None] = Counter()
     last_seller = 0
-    while page := flow.run(add_payouts, run, last_seller):
-        results = flow.call_all(pay_out, page, handles_given_up=True)
+    while batch := flow.run(add_payouts, run, last_seller):
+        results = flow.call_all(pay_out, batch, handles_given_up=True)
         outcomes.update(result.succeeded for result in results)
         if failed := [one.arguments["payout"] for one in results if one.succeeded is False]:
             flow.run(credit_again, failed)
-        last_seller = page[-1]["seller"]
+        last_seller = batch[-1]["seller"]
     summary = f"{outcomes[True]} paid, {outcomes[False]} failed, {outcomes[None]} unknown"
     flow.call(send_summary, run, summary)
 
@@ -247,7 +247,7 @@ def pay_sellers(flow: Flow, run: int) -> None:
 def add_payouts(db: Session, run: int, last_seller: int) -> list[dict[str, int]]:
     owed = select(Seller).where(Seller.id > last_seller, Seller.cents > 0).order_by(Seller.id)
     payouts = []
-    for seller in db.scalars(owed.limit(SELLERS_PER_PAGE).with_for_update(key_share=True)):
+    for seller in db.scalars(owed.limit(SELLERS_PER_BATCH).with_for_update(key_share=True)):
         payouts.append(Payout(run_id=run, seller_id=seller.id, cents=seller.cents))
         seller.cents = 0
     db.add_all(payouts)

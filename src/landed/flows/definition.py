@@ -233,7 +233,7 @@ class FlowFunction[**P, R]:
         )
 
     def _apply(self, tx: Tx, call: HeldCall) -> Enqueued | bool | None:
-        # If this release has changed the name or the key, the call would miss its flow.
+        # If this version has changed the name or the key, the call would miss its flow.
         self._check_release(tx)
         flow, body = FlowKey(self.name, call.key or "", call.tenant), call.body.encode()
         if call.change is None:
@@ -259,7 +259,7 @@ class FlowFunction[**P, R]:
         self._runtime.startup.reject_unsafe_enqueue(tx, {f"{FLOW} {self.name}"})
 
     def _decode_arguments(self, flow: store.FlowRow) -> dict[str, Any]:
-        """Return all arguments of a flow by name, or raise ``TypeError`` if this release cannot take them."""
+        """Return all arguments of a flow by name, or raise ``TypeError`` if this version cannot take them."""
         stored = readable(flow.arguments) or b"{}"
         parameters = self._spec.parameters[1:]
         defaults = {one.name: one.default for one in parameters if one.default is not one.empty}

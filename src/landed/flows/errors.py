@@ -13,7 +13,7 @@ class Cancelled(Rejected):
 
 @exported_from("landed")
 class FlowError(LandedError):
-    """A flow cannot continue safely with this release. The message shows the fix.
+    """A flow cannot continue safely with this version of its code. The message shows the fix.
 
     The flow's function cannot catch it. The flow is ``stalled``, and is retried like a failing job.
     """

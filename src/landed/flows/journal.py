@@ -44,7 +44,7 @@ class StepState(StrEnum):
     CANCELLED = "cancelled"
     """It has raised ``Cancelled``."""
     SKIPPED = "skipped"
-    """It was waiting when a release removed it, or when an operator abandoned the flow."""
+    """It was waiting when a deploy removed it, or when an operator abandoned the flow."""
 
 
 class Step(Struct, frozen=True, gc=False):

@@ -39,7 +39,7 @@ _EXEMPT: Final = frozenset(
         *("importlib", "_frozen_importlib", "zoneinfo", "gettext"),
     }
 )
-"""Packages that only report, or that read files which a release does not change."""
+"""Packages that only report, or that read files which a deploy does not change."""
 
 
 _CLEAN_RUNS: Final = 20

@@ -48,7 +48,7 @@ class StoredRejection(Struct, frozen=True):
 
 
 class StepResult(Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """One outcome. It does not depend on the function's annotation, which a release may change."""
+    """One outcome. It does not depend on the function's annotation, which a deploy may change."""
 
     state: str = "confirmed"
     """As in ``Result.state``."""

@@ -132,7 +132,7 @@ class Steps:
             )
         if len(items) > CALLS_MAX:
             raise FlowError(
-                f"call_all got {len(items):,} calls, and the limit is {CALLS_MAX:,}. Call it once for each page."
+                f"call_all got {len(items):,} calls, and the limit is {CALLS_MAX:,}. Call it once for each batch."
             )
         arguments: list[Arguments] = [
             (item, {}) if type(item) is tuple else ((), item) for item in items
@@ -237,8 +237,8 @@ class Steps:
         )
         if step.state is StepState.SKIPPED:  # None would claim a timeout
             raise FlowError(
-                f"Step {step.position + 1} of {self._flow.label} was {step.name}, which another release has "
-                f'skipped. Deploy that release again, or write `flow.removed("{step.name}")` in its place.'
+                f"Step {step.position + 1} of {self._flow.label} was {step.name}, which another version has "
+                f'skipped. Deploy that version again, or write `flow.removed("{step.name}")` in its place.'
             )
         if step.state is StepState.TIMED_OUT:
             return None
@@ -293,7 +293,7 @@ class Steps:
         if step.timer_id is not None:
             endings.delete_timer(tx.conn, step.timer_id)
 
-    # --- Changes between releases
+    # --- Changes between deploys
 
     def added(self, name: str) -> bool:
         """See ``Flow.added``."""

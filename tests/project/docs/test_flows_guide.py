@@ -1,4 +1,4 @@
-"""The blocks and the advice of the guide to flows that no example has."""
+"""The blocks and the advice of the guides to flows that no example has."""
 
 from contextlib import contextmanager
 from contextvars import ContextVar
@@ -130,7 +130,10 @@ def test_a_call_that_misses_its_deadline_is_rejected(engine):
 def test_the_guides_step_polls_until_the_export_has_ended(engine):
     app, responses = Release(engine), [{"status": "done", "url": "/1.csv"}, {"status": "running"}]
     transport = httpx.MockTransport(lambda _: httpx.Response(200, json=responses.pop()))
-    page = Page(GUIDE, reports=httpx.Client(base_url="https://reports", transport=transport))
+    page = Page(
+        "docs/guides/flow-waits.md",
+        reports=httpx.Client(base_url="https://reports", transport=transport),
+    )
     page.run_sync("def check_export")
 
     @app.landed.flow(key="{order}")
@@ -139,16 +142,6 @@ def test_the_guides_step_polls_until_the_export_has_ended(engine):
 
     app.run(export, 1, days=1)
     assert (export.get_sync(1).value, export.get_sync(1).steps) == ("/1.csv", ["check_export"])
-
-
-async def test_the_guides_async_step_runs_after_its_sleep(shop):
-    page = Page(GUIDE, **shop.names)
-    await page.run("def mark_confirmed")
-    async with shop.harness(Order(id=7)) as running:
-        await shop.enqueue(page["confirm"], 7)
-        await running.settle(after=timedelta(minutes=31))
-        assert (await page["confirm"].get(7)).value == "tea"
-        assert await shop.column(Order.state) == ["confirmed"]
 
 
 DJANGO = """

@@ -78,7 +78,7 @@ async def test_a_payment_that_races_the_end_of_its_wait_is_shipped_or_refunded_o
 async def test_a_payout_run_pays_each_seller_once_and_sends_one_summary(
     database, sellers, page, summary
 ):
-    edit = "SELLERS_PER_PAGE = 1000", f"SELLERS_PER_PAGE = {page}"
+    edit = "SELLERS_PER_BATCH = 1000", f"SELLERS_PER_BATCH = {page}"
     async with racing(database, edit) as (market, providers):
         with market.sessions.begin() as db:
             db.execute(insert(market.Seller), [{"cents": 100}] * sellers + [{"cents": 0}])
