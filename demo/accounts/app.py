@@ -1,4 +1,4 @@
-"""The account service over HTTP: routes become commands. Contract: docs/development/demo-api.md."""
+"""The account service over HTTP: routes become commands. README.md describes them."""
 
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable

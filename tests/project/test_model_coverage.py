@@ -76,7 +76,7 @@ COMMANDS_NOT_RUN = {
     "incidents": "It applies the dashboard's actions",
     "cancel": "It applies the dashboard's action",
     "explain": "It only reads",
-    "aggregates": "It only reads",
+    "aggregates": "The event log has its own simulation",
     "retention": "It only reads",
     "alert-rules": "It uses no database",
     "version": "It uses no database",
@@ -164,9 +164,5 @@ def test_the_random_scenario_runner_calls_every_operator_cli_command_not_explici
     assert missing == set(COMMANDS_NOT_RUN) & set(COMMANDS["Operate"])
 
 
-def test_each_invariant_of_the_random_application_test_has_an_injected_bug_and_is_documented() -> (
-    None
-):
+def test_each_invariant_of_the_random_application_test_has_an_injected_bug() -> None:
     assert {one.caught_by for one in MUTATIONS if one.simulation is SHOP} == set(INVARIANTS)
-    page = (ROOT / "docs/development/model.md").read_text()
-    assert [name for name in INVARIANTS if f"`{name}`" not in page] == []

@@ -1,4 +1,4 @@
-"""Crashes at the named points of docs/development/crash-points.md."""
+"""Crashes at the named points of tests/system/end_to_end/README.md."""
 
 import os
 import signal

@@ -37,6 +37,11 @@ def key_router(
     blocks an unused key, so that a delayed request with that key is never executed. The keys
     of aggregates' commands are in the event log, and these routes do not cover them.
 
+    The header ``Landed-Key-State`` has the state. A lookup gets 404 for ``absent`` and ``rejected``,
+    and a tombstone gets 409 for ``completed`` and 503 for ``in_progress``. Both get 500 for
+    ``unknown``, and otherwise 200. A completed key's response has the stored body. Percent-encode
+    the key, as in ``a%2Fb``.
+
     Args:
         landed: Your ``Landed`` object.
         capabilities: The service's idempotency guarantees, which are published at

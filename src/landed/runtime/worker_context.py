@@ -50,6 +50,6 @@ class WorkerContext:
     def crash_point(self, point: str) -> None:
         """Report reaching a named point, such as ``"before_attempt_commit"``, where tests can inject a crash.
 
-        The points are listed in docs/development/crash-points.md.
+        The points are listed in tests/system/end_to_end/README.md.
         """
         self.on_event("crash_point", {"point": point})

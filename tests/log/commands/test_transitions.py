@@ -1,11 +1,10 @@
-"""The state machine of a command, and its generated documentation page."""
+"""The state machine of a command."""
 
 from __future__ import annotations
 
 from uuid import UUID
 
 import pytest
-from tools import command_transitions
 
 from landed.base.errors import LandedError, OutcomeUnknownError, StorageError
 from landed.log import errors
@@ -31,12 +30,6 @@ KEY = AggregateKey(UUID(int=1), UUID(int=2), UUID(int=3))
 
 def _view(*, version: int, client_seq: int, floor: int = 0) -> View[None]:
     return View(KEY, None, version, client_seq, floor, 0, None)
-
-
-def test_the_generated_docs_page_of_command_state_transitions_is_up_to_date() -> None:
-    assert command_transitions.PAGE.read_text(encoding="utf-8") == command_transitions.page(), (
-        "run: python -m tools.command_transitions --write"
-    )
 
 
 def test_a_retry_uses_a_new_client_sequence_after_a_conflict_and_the_same_after_an_unknown_outcome():

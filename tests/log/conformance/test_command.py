@@ -1,34 +1,17 @@
-"""The output of ``make conform`` and the page that is generated from it."""
+"""The output of ``make conform``."""
 
 from __future__ import annotations
-
-from pathlib import Path
 
 import pytest
 
 from tests.log.conformance.__main__ import main
-from tests.log.conformance.command import MEMORY, SQLITE, page
 from tests.log.conformance.suite import all_requirements, registry
-from tests.log.conformance.suite.runner import Result
-from tests.support.logs_on_postgres import DRIVERS
-
-PAGE = Path(__file__).parents[3] / "docs/development/conformance.md"
 
 
 def run(capsys: pytest.CaptureFixture[str], *arguments: str) -> tuple[int, str, str]:
     code = main([*arguments])
     out, err = capsys.readouterr()
     return code, out, err
-
-
-def test_the_conformance_page_is_up_to_date():
-    """The results are faked as passes. test_engines.py runs the requirements."""
-    passed = [
-        Result(requirement, engine, "")
-        for requirement in all_requirements()
-        for engine in (MEMORY, SQLITE, *DRIVERS)
-    ]
-    assert PAGE.read_text() == page(passed)
 
 
 @pytest.mark.real_loop

@@ -1,4 +1,4 @@
-"""An operation costs what its own work costs, whatever else is stored. See docs/development/cost.md."""
+"""An operation costs what its own work costs, whatever else is stored. See docs/development/testing.md."""
 
 import re
 from fnmatch import fnmatch

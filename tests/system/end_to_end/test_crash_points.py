@@ -1,4 +1,4 @@
-"""Crashes that need several processes or a pooler; see docs/development/crash-points.md."""
+"""Crashes that need several processes or a pooler; see README.md."""
 
 from __future__ import annotations
 
@@ -172,7 +172,7 @@ async def test_a_webhook_gets_503_and_leaves_no_partial_rows_when_the_disk_is_fu
 
 
 def test_every_crash_point_is_documented_with_a_test_that_exists():
-    table = (ROOT / "docs/development/crash-points.md").read_text()
+    table = Path(__file__).with_name("README.md").read_text()
     rows = re.findall(r"^\| `(\w+)` \|.*\| (.+?) \|$", table, re.MULTILINE)
     emitted = {
         point

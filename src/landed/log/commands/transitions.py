@@ -1,7 +1,6 @@
 """The transition table of the safe write loop.
 
-``SafeLoop`` only follows ``TRANSITIONS``, and ``docs/development/command-transitions.md`` is generated from it. The
-functions here classify responses into step results.
+``SafeLoop`` only follows ``TRANSITIONS``. The functions here classify responses into step results.
 """
 
 from __future__ import annotations

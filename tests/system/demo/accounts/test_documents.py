@@ -1,4 +1,4 @@
-"""The documentation of the problems matches the table, and the guide's claims match the code."""
+"""The service's README lists the same problems as its code."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ import pytest
 
 from demo.accounts.problems import TABLE
 
-DOCS = Path(__file__).parents[4] / "docs"
+README = Path(__file__).parents[4] / "demo/accounts/README.md"
 
 
 @pytest.mark.parametrize("code", TABLE)
@@ -16,7 +16,7 @@ def test_every_http_problem_type_of_the_demo_api_is_documented(code):
     row = TABLE[code]
     outcome = "" if row.outcome is None else row.outcome.value
     retryable = "yes" if row.is_retryable else "no"
-    lines = (DOCS / "development" / "demo-api.md").read_text().splitlines()
+    lines = README.read_text().splitlines()
     (line,) = [
         line for line in lines if line.startswith(f"| {row.status} | `{code}` | `{row.type}` |")
     ]
