@@ -74,7 +74,8 @@ def _erase(
         str | None,
         typer.Option(
             "--tenant",
-            help="Only this tenant's events, effects, jobs and aggregates. Also the tenant of --caller.",
+            help="Only this tenant's events, effects, jobs and aggregates. Without it, a subject is erased in "
+            "all tenants. Also the tenant of --caller.",
         ),
     ] = None,
     is_aggregate: Annotated[

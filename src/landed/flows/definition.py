@@ -43,7 +43,9 @@ _SIGNAL: Final = "signal"
 
 
 class FlowOptions(LimitOptions, total=False):
-    """The options of ``@landed.flow``. The limits are those of a job, and apply to each turn.
+    """The options of ``@landed.flow``.
+
+    The limits are those of a job. They apply to each call of the function, which runs until the flow waits.
 
     Attributes:
         key: Required. A template over the arguments, such as ``"{order}"``. The flow runs once for each key.

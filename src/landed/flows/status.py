@@ -26,7 +26,7 @@ class FlowStatus[R]:
 
     Attributes:
         key: The flow's key as a string.
-        state: ``running``, ``stalled`` (a turn is failing, and the flow continues after a fix),
+        state: ``running``, ``stalled`` (it is failing, and continues after a fix),
             ``succeeded``, ``rejected``, ``cancelled``, or ``abandoned`` (an operator has stopped it, so it
             may be half done).
         steps: The names of its steps so far. That of a ``wait_for`` is its signal's.
