@@ -171,6 +171,15 @@ def adopt_identity(conn: Connection, identity: LogIdentity) -> bool:
     )
 
 
+def forget_server(conn: Connection) -> bool:
+    """Make the next ``sync_identity`` see a restore. Return ``False`` if the database has no log."""
+    conn.exec_driver_sql(SAFE_PATH)
+    conn.exec_driver_sql(f"SELECT pg_advisory_xact_lock({IDENTITY_LOCK})")
+    if conn.scalar(text("SELECT to_regclass('landed.landed_log') IS NULL")):
+        return False
+    return conn.execute(text("UPDATE landed.landed_log SET timeline = ''")).rowcount > 0
+
+
 def _read_token(conn: Connection) -> str:
     return str(conn.scalar(text(f"SELECT token FROM {SERVER}")))
 
