@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import time
+from functools import partial
 from typing import TYPE_CHECKING, Annotated, Final
 
 import typer
 
+from landed.aggregates.handlers import find_followed_log, move_cursor_to_end
 from landed.aggregates.store import find_store
 from landed.base.blocking import run_blocking
 from landed.base.errors import ConfigurationError
@@ -62,6 +64,45 @@ def list_aggregates(
     return CommandResult(
         [aggregate._asdict() for aggregate in listed], lines or ["There are no aggregates."]
     )
+
+
+@command(aggregates)
+def skip_events(db: OpenedDatabase, is_confirmed: _Yes = False) -> CommandResult:
+    """Let the handlers of @store.on continue at the log's end.
+
+    They never get the skipped events. Projections, and events that are already queued, are not affected.
+
+    Run it after you have replaced the log on purpose. Or run it before you add a handler to an
+    application that has had none for a while, with the version that does not have the handler yet.
+
+    Example: landed aggregates skip-events --app shop:landed --yes
+    """
+    if db.app is None:
+        raise ConfigurationError("This command needs your application. Pass --app MODULE:APP.")
+    if (store := find_store(db.app)) is None:
+        raise ConfigurationError(f"{db.app.name} has no Store, and therefore no aggregates.")
+    try:
+        followed = db.read_sync(find_followed_log)
+        if followed is None:
+            line = "No handler has started on this database. The first one starts at the log's end."
+            return CommandResult({"is_skipped": False}, [line])
+        info = run_blocking(store._log.read_info())
+        # Skipping would also pass the erasures that wait until their events are queued.
+        if followed == info.log_id and any(map(store._has_handler, store._aggregates.values())):
+            raise ConfigurationError(
+                f"{db.app.name} has handlers that follow this log, and they would miss events. To add "
+                "a handler at the log's end, run this with the version that has no handler yet."
+            )
+        if not is_confirmed:
+            lines = [
+                "Would move the handlers' position to the end of the log",
+                "To do that, run the same command with --yes",
+            ]
+            return CommandResult({"is_skipped": False}, lines)
+        db.transact_sync(partial(move_cursor_to_end, info))
+    finally:
+        db.app.close_sync()
+    return CommandResult({"is_skipped": True}, ["Handlers continue at the end of the log"])
 
 
 @command(projection, "list")
@@ -138,7 +179,7 @@ async def _rebuild(app: Landed, table_projection: TableProjection) -> int:
 
 @command(projection)
 def remove(db: OpenedDatabase, name: _Name, is_confirmed: _Yes = False) -> CommandResult:
-    """Delete the cursor of a projection that no release has any more. Its tables are kept.
+    """Delete the cursor of a projection that no deployed version has. Its tables are kept.
 
     Example: landed projection remove balances --app shop:landed --yes
     """

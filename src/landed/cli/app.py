@@ -50,7 +50,7 @@ COMMANDS: Final = {
         "backfill": ("replay", "Import saved webhook deliveries from a file."),
         "replay": ("replay", "Pass retained events to their handlers again."),
         "catch-up": ("catch_up", "Fetch missed webhooks from Stripe's event list."),
-        "aggregates": ("landed.aggregates.cli", "List aggregates by name."),
+        "aggregates": ("landed.aggregates.cli", "List aggregates, or skip their events."),
         "projection": ("landed.aggregates.cli", "List, rebuild and remove projections."),
         "switchover": ("switchover", "Announce a planned switchover of PostgreSQL."),
         "restore": ("restore", "Prepare a database that was restored from a backup."),

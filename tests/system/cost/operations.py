@@ -108,7 +108,8 @@ NOT_MEASURED = {
     "landed switchover": "It reads single rows by key, and would pause the other operations.",
     "landed admin encrypt": "Every payload is its own work.",
     "landed log copy": "Every event is its own work.",
-    "landed log restored": "It applies only to a log file that no application has open.",
+    "landed log restored": "It changes one row of a log that no application uses.",
+    "landed aggregates skip-events": "It changes one row, and rejects a load that has handlers.",
     "landed log projection rebuild": "It applies only to a PostgresProjection, which no load has.",
 }
 
