@@ -215,7 +215,7 @@ async def test_an_old_releases_projection_stops_at_an_event_that_only_the_new_re
         assert (old.lines(), old.problems()) == ([("a", 1)], [])
         old.pass_a_minute()
         await old.work()
-        assert "Another release has a function for" in old.problems()[0]
+        assert "Another deployed version has a function for" in old.problems()[0]
     async with new:
         await new.work()
         assert (new.lines(), new.problems()) == ([("a", 1), ("a", 0), ("a", 2)], [])

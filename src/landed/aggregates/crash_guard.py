@@ -5,7 +5,8 @@ worker's first call is marked. If a later one kills it, that call is the first o
 
 One abandoned mark proves nothing, because anything in the process may have killed it. So a worker that finds
 one at its start runs a *trial*: it applies one command at a time, before it starts any other work. Only
-crashes in trials raise the count further.
+crashes in trials raise the count further. A starting worker also waits while another one makes a marked
+call, for up to twice the projection's timeout.
 """
 
 from __future__ import annotations
@@ -51,7 +52,7 @@ class CrashGuard:
     async def run_trial(self, apply_page: Callable[[], Awaitable[int]], timeout_s: float) -> int:
         """Call ``apply_page`` if the projection is suspected, and return its result, or else 0.
 
-        A projection that has stopped gets a trial too, because this release may have the fix. The start
+        A projection that has stopped gets a trial too, because this code may have the fix. The start
         after a fatal trial has none, and so survives.
         """
         until_s = time.monotonic() + 2 * timeout_s + CONFIRM_S

@@ -1,4 +1,4 @@
-"""The check that a release reads the stored events as they were meant, before it uses any aggregate.
+"""The check that the deployed code reads the stored events as they were meant, before it uses any aggregate.
 
 Under a new name an aggregate would start empty, and under a new type a field would be converted. Neither
 raises an error. So the log has a record of all earlier definitions, with which each process compares its own.

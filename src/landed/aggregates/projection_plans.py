@@ -26,7 +26,7 @@ ERASED: Final = "<erased>"
 
 @dataclass
 class ProjectionDefinition:
-    """The functions of a projection in this release."""
+    """The functions of a projection in this code."""
 
     name: str
     names: Names
@@ -56,7 +56,7 @@ class ProjectionDefinition:
             functions.append(function)
 
     def is_recorded_in(self, state: ProjectionState) -> bool:
-        """Return whether other releases know all event types of this one."""
+        """Return whether other deployed versions know all event types of this one."""
         return self.handled.keys() <= state.handled.keys()
 
 
@@ -168,7 +168,7 @@ class Planner:
         elif entry.batch is not None:
             try:
                 self._plan_events(write, entry, entry.batch, aggregate)
-            except UndecodableEventError as error:  # a newer release may be able to decode it
+            except UndecodableEventError as error:  # newer code may be able to decode it
                 raise StopError(str(error), may_pass=True, since_us=write.at_us) from error
         elif entry.kind is FeedKind.DELETED and entry.key.packed in self._applied:
             _, id, tenant = self._applied.pop(entry.key.packed)
@@ -219,7 +219,7 @@ class Planner:
             return functions
         if event_type in self._foreign:
             raise StopError(
-                f"Another release has a function for {event_type}, and this one has none. If you "
+                f"Another deployed version has a function for {event_type}, and this one has none. If you "
                 f"removed it on purpose, the tables are out of date. {format_rebuild_hint(self._definition)}",
                 may_pass=True,
                 since_us=write.at_us,

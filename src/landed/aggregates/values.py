@@ -52,7 +52,7 @@ _RESERVED: Final = ("__init__", "__new__", "__post_init__", "__eq__", "__slots__
 
 
 class UnknownMemberError(TypeError):
-    """JSON data has a field, an enum's value or a union's class that a later release may define."""
+    """JSON data has a field, an enum's value or a union's class that later code may define."""
 
 
 class TooManyMembersError(Exception):
@@ -146,6 +146,11 @@ class Value(metaclass=_ValueType):
     ``time``, ``datetime`` or ``timedelta``, an ``Enum`` of strings, a ``Literal``, another
     ``Value``, a union of them, ``X | None``, a ``tuple``, a ``frozenset`` or a ``Mapping``. In a union,
     a ``Value`` is stored with the name of its class, or with ``name`` in ``class Cash(Value, name="cash")``.
+    An event with such a union cannot be the argument of a job or an effect, so pass its id.
+
+    Two types can make ``evolve`` depend on more than its arguments. A ``frozenset`` has no fixed order,
+    so sort it. ``Decimal`` follows the settings of ``decimal``, so configure that module before you
+    define the aggregate.
 
     Raises:
         TypeError: At import, a field has another type. Later, a value does not fit its field.
@@ -178,7 +183,7 @@ class Event(Value):
 
     A field that is ``None`` is not stored, so a new ``X | None`` field needs nothing else. For any other
     change of the fields, append a function to ``upcasts=[...]``. It takes the JSON of an event that was
-    written before that function was added, as a dict, and returns the new JSON. A release without
+    written before that function was added, as a dict, and returns the new JSON. A version without
     that function cannot read later events, unless you wrap it in :func:`readable_by_older_code`.
     """
 
@@ -193,7 +198,7 @@ class Event(Value):
 
 @dataclasses.dataclass(frozen=True)
 class _OptionalUpcast:
-    """An upcast that a release does not need in order to read later events."""
+    """An upcast that older code does not need in order to read later events."""
 
     convert: Upcast
 
@@ -202,9 +207,9 @@ class _OptionalUpcast:
 
 
 def readable_by_older_code(upcast: Upcast, /) -> Upcast:
-    """Declare that the release before an upcast understands the events that are written after it.
+    """Declare that the version before an upcast understands the events that are written after it.
 
-    Write ``upcasts=[readable_by_older_code(add_currency)]``. Each new event stores this, so a release
+    Write ``upcasts=[readable_by_older_code(add_currency)]``. Each new event stores this, so a version
     without the upcast reads the event's fields as they are. That allows a rolling deploy and a rollback.
 
     The older class must already have every field that the new one writes, or it raises
@@ -219,7 +224,7 @@ def readable_by_older_code(upcast: Upcast, /) -> Upcast:
 
 
 def count_optional_upcasts(kind: type[Event]) -> int:
-    """Return how many of an event's last upcasts a release may lack, and still read the event."""
+    """Return how many of an event's last upcasts older code may lack, and still read the event."""
     newest_first = reversed(kind.__landed_upcasts__)
     return len(list(takewhile(lambda upcast: isinstance(upcast, _OptionalUpcast), newest_first)))
 

@@ -2,7 +2,7 @@
 
 Start with :func:`connect`. ``SafeLoop`` is the specification's write loop.
 
-This module is provisional: any release may change it. The offline queues are
+This module is experimental: any version may change it. The offline queues are
 stable: :class:`DeviceQueue`, :class:`AsyncQueue`, and their transactions, limits, results and errors.
 """
 

@@ -1,4 +1,4 @@
-"""Whether an uploaded event is allowed, valid, or newer than this release. Nothing here does I/O."""
+"""Whether an uploaded event is allowed, valid, or newer than this code. Nothing here does I/O."""
 
 from __future__ import annotations
 
@@ -57,10 +57,10 @@ def take_prefix[T](events: Sequence[T], steps: int = 1) -> Iterator[T]:
 def admit(
     sent_event: SentEvent, address: AggregateAddress, allowed_classes: Collection[type], user: str
 ) -> Admitted:
-    """Return an uploaded event as this release stores it.
+    """Return an uploaded event as this code stores it.
 
     Raises:
-        Rejected: The event is not listed or is invalid. With one of ``DEFERRED_CODES``, another release
+        Rejected: The event is not listed or is invalid. With one of ``DEFERRED_CODES``, other code
             may accept it.
     """
     aggregate = address.aggregate
@@ -176,7 +176,7 @@ def _explain_decode_error(error: UndecodableEventError, name: str, *, is_upcast:
 
 
 def _defer_as_newer(reason: str) -> Rejected:
-    return Rejected(NEWER, f"{reason} The event waits for the server's next release.")
+    return Rejected(NEWER, f"{reason} The event waits for the server's next deploy.")
 
 
 def _defer_unconverted(error: Exception, name: str) -> Rejected:
@@ -189,7 +189,7 @@ def _reject_as_too_large() -> Rejected:
 
 
 def defer_for_fault(error: Exception, detail: str) -> Rejected:
-    """Log a fault of this release, and return the verdict that defers the event.
+    """Log a fault of this code, and return the verdict that defers the event.
 
     The client sees only ``detail``, because the error may describe other users' data.
     """

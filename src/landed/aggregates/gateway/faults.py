@@ -64,7 +64,7 @@ def _find_status(error: Exception, module: str, name: str, attribute: str) -> in
 
 
 def _is_transient(error: BaseException) -> bool:
-    """Return whether a database or a connection has failed in a way that needs no new release."""
+    """Return whether a database or a connection has failed in a way that needs no deploy."""
     if is_outage(error):
         return True
     causes = [error]

@@ -2,7 +2,8 @@
 
 A journal is an aggregate of Landed's own. Each entry lists the ids of one upload, and is committed in the
 same write as those events. That write expects the version of the client's cursor, so of all requests
-with one cursor, only one can commit. An entry without ids makes a rejection final.
+with one cursor, only one can commit. An entry without ids makes a rejection final. A journal has no data
+of events, and must never be trimmed or deleted.
 
 A lookup reads only the journal. It therefore needs no access to the aggregate, costs nothing for a long
 history, and still works after an erasure. It precedes every check of an event, so that a committed
@@ -222,7 +223,7 @@ async def read_state(
     """Return an aggregate's current state.
 
     Raises:
-        Rejected: The aggregate was erased, or this release cannot read it, which defers the event.
+        Rejected: The aggregate was erased, or this code cannot read it, which defers the event.
     """
     address = destination.address
     try:

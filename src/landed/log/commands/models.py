@@ -365,7 +365,7 @@ def fingerprint(operation: str, *parts: tuple[str, UUID | int | str]) -> bytes:
     affect the result.
 
     Raises:
-        ValueError: A string contains a newline, which could make two commands collide.
+        ValueError: A string contains a newline, which could make two commands collide. Pass its digest.
     """
     canonical = "\n".join(["fp1", operation, *[f"{name}:{value}" for name, value in parts]])
     if canonical.count("\n") != len(parts) + 1:
@@ -400,14 +400,17 @@ class ServiceIdentity:
     All instances of the service must use the same id, so generate it once and put it in your
     configuration. The log detects duplicate writes per client id, and cannot detect them if the id
     changes on restart.
+
+    To replace the id, first deploy ``from_config(OLD, other_client_ids=[NEW])`` to every replica, and
+    then ``from_config(NEW, other_client_ids=[OLD])``. A replica writes nothing if it finds a request
+    under an id that it does not know.
     """
 
     client_id: ClientId
     other_client_ids: frozenset[ClientId] = frozenset()
     """Previous or upcoming client ids of this service.
 
-    Requests written under them are recognized, but their sequences are ignored. To change the
-    client id, add the new id here on every replica before any replica writes under it.
+    Requests written under them are recognized, but their sequences are ignored.
     """
 
     @classmethod
@@ -493,7 +496,9 @@ class RetryPolicy:
     window_s: float | None = None
     """How long a retry receives the original result. A later one is executed again.
 
-    With None, a retry of any age is recognized.
+    With None, a retry of any age is recognized, and a ``PostgresProjection`` keeps a row for each
+    command and aggregate. After you remove a window, run ``landed log projection rebuild``, so that it
+    learns the keys that had expired.
     """
     window_margin_s: float = 10.0
     """How long results are retained after ``window_s``. Clients must not rely on it."""

@@ -194,8 +194,8 @@ def check_format(connection: sqlite3.Connection, name: str) -> None:
         raise IncompatibleStorageError(f"{name} is not a Landed queue. Check the path.")
     if file_format != FORMAT:
         raise IncompatibleStorageError(
-            f"{name} has format {file_format}, but this release supports format {FORMAT}. "
-            "Upgrade Landed to a release that can read this queue file."
+            f"{name} has format {file_format}, but this version supports format {FORMAT}. "
+            "Upgrade Landed to a version that can read this queue file."
         )
 
 
