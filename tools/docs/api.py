@@ -18,11 +18,13 @@ from itertools import pairwise
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 
-from tools.docs.markdown import anchor, prose, summary, table
+from tools.docs.docstrings import format_description, format_docstring, link_pages, read_section
+from tools.docs.markdown import anchor, summary, table
 from tools.docs.related import related_types
 
 from landed import Landed
 from landed.base.exports import DEFINING_MODULES
+from landed.inbox import Provider
 
 PAGES: Final = {
     "reference/api.md": (
@@ -141,13 +143,6 @@ def locate(value: Any) -> tuple[Source, list[Any]]:
 
 def read_docstring(value: Any) -> str:
     return ast.get_docstring(locate(value)[1][-1]) or ""
-
-
-def read_section(docstring: str, section: str) -> dict[str, str]:
-    """Return the descriptions in a section of a docstring, such as ``Args``, by name."""
-    match = re.search(rf"^{section}:\n(.*?)(?:^\S|\Z)", docstring, re.MULTILINE | re.DOTALL)
-    entry = r"^    (\w+): (.*(?:\n+        .*)*)"
-    return dict(re.findall(entry, match[1] if match else "", re.MULTILINE))
 
 
 def list_bases(cls: type) -> Iterator[tuple[Any, str, dict[str, str]]]:
@@ -328,22 +323,16 @@ def format_attribute(name: str, member: Member) -> str:
 # --- Pages
 
 
-def link_pages(text: str) -> str:
-    return re.sub(r"`?\bdocs/([\w/-]+\.md)`?", r"[\1](../\1)", text)
-
-
-def format_description(text: str) -> str:
-    """Return an attribute's description, in which each item of a list starts a line."""
-    return "<br>".join(link_pages(prose(part)) for part in re.split(r"\n *- ", text))
-
-
 def format_entry(heading: str, signature: str, docstring: str, link: str) -> str:
-    text = f"{link_pages(summary(docstring))} {link}".lstrip()
-    # A list directly after the summary names the values that a signature hides behind an alias.
-    following = docstring.partition("\n\n")[2].partition("\n\n")[0]
-    if following.startswith('- ``"'):
-        text += "\n" + "".join(f"\n- {prose(item)}" for item in following[2:].split("\n- "))
-    return f"{heading}\n\n```python\n{signature}\n```\n\n{text}"
+    return "\n\n".join(
+        [heading, f"```python\n{signature}\n```", *format_docstring(docstring), link]
+    )
+
+
+def is_provider_detail(cls: type, member: str) -> bool:
+    """Return whether a member only implements ``Provider``, in a way that applications need not know."""
+    is_implementation = Provider in cls.__mro__[1:] and member in list_members(Provider)
+    return is_implementation and member not in ("name", "retry_period", "ignored")
 
 
 def describe(name: str, value: Any) -> Iterator[str]:
@@ -366,7 +355,9 @@ def describe(name: str, value: Any) -> Iterator[str]:
     members = {
         name: member
         for name, member in list_members(value).items()
-        if not name.startswith("_") and HIDDEN not in member.docstring
+        if not name.startswith("_")
+        and HIDDEN not in member.docstring
+        and not is_provider_detail(value, name)
     }
     if attributes := [format_attribute(*item) for item in members.items() if not item[1].is_method]:
         yield "\n".join(attributes)
@@ -408,11 +399,7 @@ def describe_module(module: str) -> Iterator[str]:
 
 
 def api(page: str) -> str:
-    note = (
-        "> [!NOTE]\n> Each entry below links to its source. The docstring there describes the "
-        "arguments, their units and the errors. Your editor and `help()` show it too."
-    )
-    return "\n\n".join([note, *(part for one in PAGES[page] for part in describe_module(one))])
+    return "\n\n".join(part for module in PAGES[page] for part in describe_module(module))
 
 
 def exceptions() -> str:

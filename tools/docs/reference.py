@@ -15,11 +15,10 @@ from pathlib import Path
 from types import UnionType
 from typing import Any, Union, get_args, get_origin, get_type_hints
 
-from tools.docs.api import api, exceptions, link_name, read_docstring, read_section
+from tools.docs.api import api, exceptions, link_name
 from tools.docs.diagrams import effect_transitions_table
 from tools.docs.markdown import prose, table
 
-from landed import Landed
 from landed.cli.app import app as cli
 from landed.log.protocol import codes
 from landed.log.protocol.messages import ErrorResponse, Operation
@@ -165,14 +164,6 @@ def command_variables() -> str:
     )
 
 
-def constructor() -> str:
-    described = read_section(read_docstring(Landed), "Args")
-    return table(
-        ("Argument", "Description"),
-        ((f"`{name}`", prose(described[name])) for name in inspect.signature(Landed).parameters),
-    )
-
-
 # --- Errors and metrics
 
 
@@ -226,7 +217,7 @@ def metrics(module: str) -> str:
 GENERATORS: dict[str, Callable[..., str]] = {
     function.__name__: function
     for function in (
-        *(api, exceptions, commands, command_variables, constructor, incidents),
+        *(api, exceptions, commands, command_variables, incidents),
         *(quarantine_reasons, log_codes, metrics, effect_transitions_table),
     )
 }
