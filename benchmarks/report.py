@@ -16,18 +16,15 @@ HERE = Path(__file__).parent
 PUBLISHED = HERE / "published.json"
 HEADINGS = ("Measure", "Landed", "Compared with", "Ratio", "CPU ratio")
 SUMMARY = (
-    ("Jobs", "`def` jobs, two processes each", "Celery"),
     ("Jobs", "`def` jobs, two processes each", "Celery with a key"),
-    ("Django jobs", "Django jobs, one process each", "django-tasks"),
-    ("Async jobs", "Async jobs without `batch=`", "pgqueuer"),
     ("Requests", "Requests with `landed.run`", "hand-written"),
-    ("Checkouts, from a webhook to an email", "Checkouts, from the webhook to the email", "hand-written"),
-)  # fmt: skip
+    ("Checkouts", "Checkouts, from the webhook to the email", "hand-written"),
+)
 """The rows of the project's README: the label there, the row's title, and the other side.
 
 In each, both sides have the same number of processes.
 """
-SUMMARY_HEADINGS = ("", "Landed, per second", "Compared with", "Rate ratio", "CPU ratio")
+SUMMARY_HEADINGS = ("Work", "Compared with", "Rate", "CPU time")
 CONTROL = "Landed itself (control)"
 """A second, equal deployment. Its true ratio is 1, so it shows the error of the measurement."""
 CONTROL_RANGE = (0.9, 1.1)
@@ -84,9 +81,8 @@ class Row:
         )
 
     def summary_cells(self, label: str) -> tuple[str, ...]:
-        rate = number(median(one.value for one in self.own))
-        ratios = (format_ratios(self.ratios(name)).replace("*", "") for name in Sample._fields)
-        return (label, rate, self.against, *ratios)
+        ratios = (number(median(self.ratios(name))) for name in Sample._fields)
+        return (label, self.against, *ratios)
 
     def _format_side(self, samples: list[Sample]) -> str:
         value = median(one.value for one in samples)

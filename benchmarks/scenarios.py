@@ -45,7 +45,7 @@ Figures = Mapping[str, list[Sample]]
 LATENCY_S = 0.3
 PREVIOUS_VERSION, PREVIOUS_COMMIT = "0.6.0", "0b981a2b1"
 HEADLINE: Final = 3
-"""The rows of the project's README get this many times the usual rounds, and each has a control."""
+"""The main rows get this many times the usual rounds, and each has a control."""
 
 
 def scenario(function: Scenario) -> Scenario:
@@ -620,12 +620,12 @@ def flows(bench: Bench) -> Iterator[Row]:
 
 @scenario
 def flow_pages(bench: Bench) -> Iterator[Row]:
-    """One flow with 10,000 calls in pages of 1,000, beside one with a single page."""
+    """One flow with 10,000 calls in batches of 1,000, beside one with a single batch."""
     page = bench.size(1000)
     start = partial(start_queue, bench, "Landed", "flows:LandedPagedCalls", BENCH_PAGE=str(page))
     sides = {"ten pages": (start().drain, 10 * page), "one page": (start().drain, page)}
     many, few = compare(bench, sides, share=0.3).values()
-    title = f"Calls of a flow that makes {10 * page:,}, in pages of {page:,}"
+    title = f"Calls of a flow that makes {10 * page:,}, in batches of {page:,}"
     yield Row(title, many, f"Landed with {page:,} calls", few)
 
 

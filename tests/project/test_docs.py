@@ -11,57 +11,69 @@ from pathlib import Path
 
 import pytest
 from tools.docs import reference
+from tools.docs.markdown import anchor
 
 from tests.support.pages import find_block, python_blocks
 
 ROOT = Path(__file__).parents[2]
-INDEXES = [ROOT / "examples/README.md", ROOT / "tests/README.md"]
-PAGES = [*ROOT.glob("*.md"), *INDEXES, *(ROOT / "docs").rglob("*.md")]
+FOLDERS = ("benchmarks", "demo", "docs", "examples", "tests")
+PAGES = [*ROOT.glob("*.md"), *(page for name in FOLDERS for page in (ROOT / name).rglob("*.md"))]
 PLACES = [ROOT, ROOT / "src", ROOT / "src/landed"]
 
 
 @pytest.mark.parametrize("page", PAGES, ids=lambda page: str(page.relative_to(ROOT)))
 def test_every_file_path_mentioned_in_the_docs_exists(page: Path) -> None:
-    """A path in backticks is relative to the repository, to `src` or to the package."""
+    """A path in backticks is relative to the repository, to `src`, to the package or to the page."""
     named = re.findall(r"`((?:\w+/)+(?:[\w.]+\.(?:py|md|toml))?)`", page.read_text())
     links = re.findall(r"\]\((?!http|#)([^)#]+)", page.read_text())
-    missing = [name for name in named if not any((place / name).exists() for place in PLACES)]
+    places = [*PLACES, page.parent]
+    missing = [name for name in named if not any((place / name).exists() for place in places)]
     missing += [link for link in links if not (page.parent / link).exists()]
     assert [] == missing
 
 
 def list_anchors(page: Path) -> set[str]:
     """Return the anchors that GitHub gives to a page's headings."""
-    headings = re.findall(r"^#+ (.*)", page.read_text("utf-8"), re.MULTILINE)
-    return {re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings}
+    text = re.sub(r"(?s)```.*?```", "", page.read_text("utf-8"))
+    if included := re.search(r"<!-- include: (\S+) -->", text):
+        return list_anchors(page.parent / included[1])
+    return set(map(anchor, re.findall(r"^#+ (.*)", text, re.MULTILINE)))
 
 
-def test_every_anchor_that_a_page_outside_the_site_links_to_exists() -> None:
-    """``make docs`` checks the other pages."""
+@pytest.mark.parametrize("page", PAGES, ids=lambda page: str(page.relative_to(ROOT)))
+def test_every_anchor_that_a_page_links_to_exists(page: Path) -> None:
+    links = set(re.findall(r"\]\((?!http)([^)#]*)#([^)]+)", page.read_text("utf-8")))
+    anchors = {path: list_anchors(page.parent / path if path else page) for path in dict(links)}
+    assert [] == [f"{path}#{name}" for path, name in links if name not in anchors[path]]
+
+
+def test_every_page_that_the_code_names_exists() -> None:
+    folders = ("src", "examples", "demo", "benchmarks", "tests", "tools")
     assert [] == [
-        f"{page.name}: {path}#{anchor}"
-        for page in (ROOT / "README.md", *INDEXES)
-        for path, anchor in re.findall(r"\]\((?!http)([^)#]*)#([^)]+)", page.read_text("utf-8"))
-        if anchor not in list_anchors(page.parent / path if path else page)
+        f"{path.relative_to(ROOT)}: {name}"
+        for folder in folders
+        for path in (ROOT / folder).rglob("*.py")
+        for name in re.findall(r"(?<![\w/])docs/[\w/-]+\.md", path.read_text("utf-8"))
+        if not (ROOT / name).exists()
     ]
 
 
-def test_the_page_of_limits_links_to_the_limits_of_every_feature() -> None:
+def test_no_message_names_a_page_because_the_wheel_has_none() -> None:
+    found = []
+    for path in (ROOT / "src").rglob("*.py"):
+        if "docs/" in (source := path.read_text("utf-8")):
+            nodes = list(ast.walk(ast.parse(source)))
+            docstrings = {node.value for node in nodes if isinstance(node, ast.Expr)}
+            strings = [n for n in nodes if isinstance(n, ast.Constant) and n not in docstrings]
+            found += [n.value for n in strings if re.search(r"docs/\S+\.md", str(n.value))]
+    assert found == []
+
+
+def test_the_index_links_to_every_page_for_users() -> None:
     docs = ROOT / "docs"
-    linked = re.findall(r"\]\(([^)]+)#limits\)", (docs / "limits.md").read_text("utf-8"))
-    with_limits = {page for page in PAGES if "\n## Limits\n" in page.read_text("utf-8")}
-    assert {docs / path for path in linked} == with_limits
-
-
-def test_there_are_few_enough_limits_to_read_them_all() -> None:
-    """CONTRIBUTING.md says what a limit is, and where everything else belongs."""
-    common = re.findall(r"^\d+\. ", (ROOT / "docs/limits.md").read_text("utf-8"), re.MULTILINE)
-    sections = [page.read_text("utf-8").partition("\n## Limits\n")[2] for page in PAGES]
-    of_features = re.findall(
-        r"^- ", "\n".join(one.partition("\n## ")[0] for one in sections), re.MULTILINE
-    )
-    assert min(len(common), len(of_features)) > 0
-    assert len(common) + len(of_features) <= 75
+    linked = re.findall(r"\]\(([^)]+)\)", (docs / "index.md").read_text("utf-8"))
+    pages = {path.relative_to(docs).as_posix() for path in docs.rglob("*.md")}
+    assert {name for name in pages - {*linked} if "development/" not in name} == {"index.md"}
 
 
 # --- Every Python block is run by a test, or is an excerpt of a file that tests run
@@ -212,13 +224,3 @@ def test_every_python_block_in_the_docs_is_tested(page: Path) -> None:
         for statement in re.findall(r"(?m)^(?:from|import) landed\b(?:.*\([^)]*\)|.*)", block):
             exec(statement, {})
     assert [] == untested, "Copy the block from an example, or run it with tests.support.pages."
-
-
-@pytest.mark.parametrize("name", ["README.md", "docs/index.md"])
-def test_each_block_of_a_first_page_is_an_excerpt_of_an_example_that_it_links_to(name: str) -> None:
-    page = ROOT / name
-    links = re.findall(r"\]\(([^)]+\.py)\)", page.read_text("utf-8"))
-    examples = [run_sources()[(page.parent / link).resolve()] for link in links]
-    blocks = python_blocks(page).values()
-    assert blocks
-    assert [] == [block for block in blocks if not any(is_excerpt(block, e) for e in examples)]

@@ -35,10 +35,10 @@ def test_each_install_hint_names_a_package_that_its_optional_extra_installs():
 
 
 def test_no_text_advises_installing_landed_from_an_index():
-    """The project does not own that name. A path, as in ``path/to/landed[flask]``, is safe."""
+    """The project does not own that name. A path or a URL is safe."""
     command = re.compile(
         r"""\b(pip[3x]? install|uv (tool install|add)|uvx|(poetry|pdm) add|npm (i|install))"""
-        r"""( [^\s`]+)*? \\?["']?landed(?![\w/]|-\d)"""
+        r"""( [^\s`]+)*? \\?["']?landed(?![\w/]|-\d|\[\w+\] @ )"""
     )
     suffixes = {".py", ".md", ".html", ".js", ".txt", ".yml"}
     folders = ("src", "docs", "examples", "demo", "tools", ".github")
@@ -61,25 +61,14 @@ def test_the_build_backend_is_pinned():
 
 
 def test_the_installation_page_lists_each_extra_with_its_requirements():
-    page = (ROOT / "docs/frameworks/index.md").read_text()
+    page = (ROOT / "docs/setup.md").read_text()
     rows = re.findall(r"^\| `(\w+)` \|[^|]+\|(.*)\|$", page, re.MULTILINE)
     declared = {name: [text.partition(";")[0] for text in EXTRAS[name]] for name in EXTRAS}
     assert {name: re.findall("`(.+?)`", adds) for name, adds in rows} == {**declared, "all": []}
-    assert set(re.findall(r"landed-(\S+)-py3", page)) == {__version__}
 
 
-@pytest.mark.parametrize(
-    ("page", "statement"),
-    [
-        ("README.md", "Landed is at version {version}."),
-        ("docs/stability.md", "This is Landed {version}."),
-        ("CHANGELOG.md", "\n## {version}\n"),
-        ("SECURITY.md", "the newest minor release, now {minor},"),
-    ],
-)
-def test_a_page_that_states_the_version_has_the_current_one(page, statement):
-    expected = statement.format(version=__version__, minor=__version__.rpartition(".")[0])
-    assert expected in (ROOT / page).read_text("utf-8")
+def test_the_changelog_starts_with_the_current_version():
+    assert re.search(r"(?m)^## (.*)", (ROOT / "CHANGELOG.md").read_text("utf-8"))[1] == __version__
 
 
 def test_the_demo_does_not_import_the_tests():

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import re
+import shutil
 import subprocess
 import time
 from contextlib import ExitStack
@@ -26,11 +27,10 @@ def start(
 
 
 def follow_tutorial(tmp_path: Path, binaries: Path) -> None:
-    """Use only the page and the installation whose executables are in ``binaries``."""
+    """Use only the page, the files that it links to, and the installation whose executables are in ``binaries``."""
     page = (ROOT / "docs/tutorial.md").read_text("utf-8")
-    for name, code in re.findall(r"### (\w+\.py)\n\n```python\n(.*?)```", page, re.DOTALL):
-        assert code == (ROOT / "examples/tutorial" / name).read_text("utf-8")
-        (tmp_path / name).write_text(code, "utf-8")
+    for link in re.findall(r"\]\((\S+\.py)\)", page):
+        shutil.copy(ROOT / "docs" / link, tmp_path)
     steps = "".join(re.findall(r"```console\n(.*?)```", page, re.DOTALL)).split("$ ")[1:]
     (port,) = free_ports(1)
     path = f"{binaries}{os.pathsep}{os.environ['PATH']}"

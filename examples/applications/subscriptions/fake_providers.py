@@ -2,7 +2,7 @@
 
 They record what they execute, and the tests check those records. `python fake_providers.py` serves
 them on port 8001, and sends Stripe's webhooks to a service on port 8000. The paths under
-/control show the records and cause trouble, for docs/tutorial-subscriptions.md.
+/control show the records and cause trouble, for the README.
 """
 
 import asyncio

@@ -13,42 +13,72 @@ from tests.support.pages import ROOT, Page
 pytestmark = pytest.mark.slow
 EXAMPLES = ROOT / "examples/applications"
 
-DJANGO_TESTS = """
-from datetime import UTC, datetime
-from shop.effects import mail_report
+DJANGO_MODELS = """
+from django.conf import settings
+from django.db import models
 
+class Order(models.Model):
+    user = models.ForeignKey(settings.AUTH_USER_MODEL, on_delete=models.PROTECT)
+    item = models.CharField(max_length=100)
+    state = models.CharField(max_length=20, default="new")
+    payment_intent = models.CharField(max_length=255, blank=True)
+"""
+DJANGO_TESTS = """
 class MoreTests(TestCase):
     def test_an_unsigned_delivery_is_rejected(self):
         assert self.client.post("/landed/stripe", "{}", "application/json").status_code == 401
 
-    def test_the_report_is_mailed_every_morning(self):
-        with harness_sync(landed, now=datetime(2030, 1, 1, tzinfo=UTC)) as harness:
-            harness.settle(after=timedelta(hours=7))
-            assert harness.sent(mail_report) == [{"count": 0}]
+    def test_a_retried_order_is_paid_and_archived(self):
+        self.client.force_login(User.objects.create())
+        with harness_sync(landed) as harness:
+            for _ in range(2):
+                placed = self.client.post("/orders", {"item": "tea"}, headers={"Idempotency-Key": "1"})
+                assert placed.json() == {"id": Order.objects.get().pk}
+            Order.objects.update(payment_intent="pi_1")
+            harness.receive(stripe, "payment_intent.succeeded", {"id": "pi_1"})
+            for days, state in (29, "paid"), (2, "archived"):
+                harness.settle(after=days * 86400)
+                assert Order.objects.get().state == state
 """
-REPORT_TEST = """
-def test_the_report_is_mailed_every_morning(harness):
-    harness.settle(after=timedelta(hours=25))
-    assert harness.sent(mail_report)[0] == {"count": 0}
-"""
-FLASK_USER = """
+FLASK_MODELS = """
 from flask_login import UserMixin
-from shop.extensions import login_manager
+from sqlalchemy.orm import Mapped, mapped_column
+from shop.extensions import db, login_manager
 
-class User(UserMixin, db.Model):
+class Order(db.Model):
     id: Mapped[int] = mapped_column(primary_key=True)
-    email: Mapped[str]
+    user_id: Mapped[int]
+    item: Mapped[str]
+    state: Mapped[str] = mapped_column(default="new")
+    payment_intent: Mapped[str | None] = mapped_column(default="pi_1")
 
-login_manager.user_loader(lambda id: db.session.get(User, int(id)))
+class User(UserMixin):
+    id = 1
+
+login_manager.request_loader(lambda request: User())
+"""
+FLASK_TESTS = """
+def test_a_retried_order_is_paid_and_archived():
+    app = create_app(SQLALCHEMY_DATABASE_URI="sqlite://", SECRET_KEY="test")
+    with app.app_context():
+        db.create_all()
+        engine = db.engine
+    with engine.begin() as conn, harness_sync(landed, conn) as harness:
+        for _ in range(2):
+            placed = app.test_client().post("/orders", json={"item": "tea"}, headers={"Idempotency-Key": "1"})
+            assert placed.json == {"id": 1}
+        harness.receive(stripe, "payment_intent.succeeded", {"id": "pi_1"})
+        for days, state in (29, "paid"), (2, "archived"):
+            harness.settle(after=days * 86400)
+            with app.app_context():
+                assert Order.query.one().state == state
 """
 FASTAPI_TESTS = """
-from store.database import Base
-from store.tasks import mail_report
+from types import SimpleNamespace
+from store.core import get_caller, landed
 
-Base.metadata.create_all(engine)
-
-def test_the_dashboard_asks_for_a_password(client):
-    assert client.get("/landed/", auth=("ann", "wrong")).headers["WWW-Authenticate"] == "Basic"
+def test_the_caller_is_the_user():
+    assert (landed.name, get_caller(SimpleNamespace(id=7))) == ("shop", ("user", 7))
 """
 
 
@@ -82,93 +112,44 @@ def test_the_django_page_builds_a_service(tmp_path, monkeypatch):
     append(tmp_path / "settings.py", re.sub(r' +"landed\..*\n', "", settings))
     append(tmp_path / "settings.py", 'ROOT_URLCONF = "urls"')
     append(tmp_path / "urls.py", "urlpatterns = []")
+    append(tmp_path / "shop/models.py", DJANGO_MODELS)
     append(tmp_path / "shop/__init__.py", "")
     add_blocks(
         tmp_path,
-        page.source("class Order("),
         page.source("INSTALLED_APPS +="),
         page.source("landed = Landed"),
-        page.source("def place_order(request)"),
-        page.source("views.place_order"),
+        page.source("def place_order"),
         page.source("def paid"),
         page.source("landed.django.urls"),
-        page.source("def refunded"),
-        page.source("def start_refund"),
-        page.source("views.refund_order"),
-        page.source("def expire"),
-        page.source("expire.options"),
-        page.source("def report"),
         page.source("class OrderTests"),
     )
     append(tmp_path / "shop/tests.py", DJANGO_TESTS)
     monkeypatch.setenv("DJANGO_SETTINGS_MODULE", "settings")
     monkeypatch.setenv("STRIPE_WEBHOOK_SECRET", "whsec_" + "0" * 32)
     run_python(tmp_path, "-m", "django", "makemigrations", "shop")
-    assert "Ran 5 tests" in run_python(tmp_path, "-m", "django", "test", "shop")
-
-    add_blocks(tmp_path, page.source("wait_sync"))
-    tests = tmp_path / "shop/tests.py"
-    tests.write_text(expect_the_result(tests.read_text(), "json()"))
-    assert "Ran 5 tests" in run_python(tmp_path, "-m", "django", "test", "shop")
-
-
-def expect_the_result(tests: str, body: str) -> str:
-    """Make the page's test of a refund check the response of the view that waits."""
-    request = '"refund-1"})'
-    assert request in tests
-    tests = tests.replace(request, f'{request}.{body} == {{"refunded": True}}')
-    return re.sub(r'(\S*client\.post\(f")', r"assert \1", tests)
+    assert "Ran 3 tests" in run_python(tmp_path, "-m", "django", "test", "shop")
 
 
 def test_the_flask_page_builds_a_service(tmp_path):
     page = Page("docs/frameworks/flask.md")
     add_blocks(
         tmp_path,
-        page.source("class Order("),
         page.source("landed = Landed"),
         page.source("def create_app"),
-        page.source("def place_order()"),
+        page.source("def place_order"),
         page.source("def paid"),
-        page.source("def refunded"),
-        page.source("def start_refund"),
-        page.source("def expire"),
-        page.source("expire.options"),
-        page.source("def report"),
-        page.source("def harness"),
+        page.source("harness_sync"),
     )
-    append(tmp_path / "shop/models.py", FLASK_USER)
-    tests = tmp_path / "test_orders.py"
-    append(tests, "from shop.tasks import mail_report" + REPORT_TEST)
-    assert "4 passed" in run_python(tmp_path, "-m", "pytest")
-
-    views = tmp_path / "shop/views.py"
-    views.write_text(views.read_text().replace('@orders.post("/orders/<int:order_id>/refund")', ""))
-    add_blocks(tmp_path, page.source("wait_sync"))
-    tests.write_text(expect_the_result(tests.read_text(), "json"))
-    assert "4 passed" in run_python(tmp_path, "-m", "pytest")
+    append(tmp_path / "shop/models.py", FLASK_MODELS)
+    append(tmp_path / "test_orders.py", FLASK_TESTS)
+    assert "2 passed" in run_python(tmp_path, "-m", "pytest")
 
 
-def test_the_fastapi_page_builds_a_service(tmp_path):
+def test_the_fastapi_page_creates_the_object(tmp_path):
     page = Page("docs/frameworks/fastapi.md")
     append(tmp_path / "store/__init__.py", "")
-    shutil.copy(EXAMPLES / "fastapi_shop/store/auth.py", tmp_path / "store")
-    models = (EXAMPLES / "fastapi_shop/store/database.py").read_text()
-    item = "    item: Mapped[str]\n"
-    models = models.replace(item, f"{item}    payment_intent: Mapped[str | None]\n")
-    append(tmp_path / "store/database.py", models)
-    add_blocks(
-        tmp_path,
-        page.source("landed = Landed"),
-        page.source("install(landed, app)"),
-        page.source("class NewOrder"),
-        page.source("def paid"),
-        page.source("def refunded"),
-        page.source("def start_refund"),
-        page.source("def expire"),
-        page.source("expire.options"),
-        page.source("def report"),
-        page.source("def harness"),
-        page.source("def staff"),
-    )
-    append(tmp_path / "test_orders.py", FASTAPI_TESTS + REPORT_TEST)
-    assert "5 passed" in run_python(tmp_path, "-m", "pytest")
+    for name in ("auth.py", "database.py"):
+        shutil.copy(EXAMPLES / "fastapi_shop/store" / name, tmp_path / "store")
+    add_blocks(tmp_path, page.source("# store/core.py"))
+    append(tmp_path / "test_core.py", FASTAPI_TESTS)
+    assert "1 passed" in run_python(tmp_path, "-m", "pytest")

@@ -2,10 +2,12 @@
 
 import os
 from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager, contextmanager
+from contextlib import asynccontextmanager
 from uuid import UUID
 
 import pytest
+from dishka import Provider, Scope, make_async_container, provide
+from dishka.integrations.fastapi import FromDishka, inject, setup_dishka
 from fastapi import Cookie, FastAPI
 from sqlalchemy.ext.asyncio import AsyncSession
 from starlette.testclient import TestClient
@@ -18,25 +20,17 @@ from tests.support.pages import Page
 pytestmark = pytest.mark.real_loop
 
 
-SETUPS = "docs/reference/frameworks.md"
-
-
+SETUPS = "docs/frameworks/fastapi.md"
 KEY = {"Idempotency-Key": "1"}
-
-
 NAMES = {
     value.__name__: value
     for value in (os, pytest, asynccontextmanager, AsyncIterator, Cookie, UUID, TestClient)
 } | {"current_user_id": lambda: "ann", "get_caller": lambda: ("user", 7)}
 
 
-def test_the_examples_of_binding_a_database_at_app_startup_and_of_a_database_per_test_run(
-    tmp_path, monkeypatch
-):
+def test_each_start_uses_the_engine_that_the_lifespan_creates(tmp_path, monkeypatch):
     page = Page(SETUPS, **IMPORTS, **NAMES)
     page.run_sync("async def lifespan")
-    page.placeholders["@pytest.fixture"] = "@contextmanager"
-    page.run_sync("def client", contextmanager=contextmanager)
     landed, sent = page["landed"], []
 
     @landed.effect(key="{order}", on_unknown="retry")
@@ -53,8 +47,8 @@ def test_the_examples_of_binding_a_database_at_app_startup_and_of_a_database_per
         await thank.later(db, order)
 
     for order in (1, 2):  # in one database, the second would reuse the key
-        (folder := tmp_path / str(order)).mkdir()
-        with page["client"](folder, monkeypatch) as client:
+        monkeypatch.setenv("DATABASE_URL", f"sqlite+aiosqlite:///{tmp_path}/{order}.sqlite")
+        with TestClient(page["app"]) as client:
             for _ in range(2):
                 assert client.post(f"/orders?order={order}", headers=KEY).json() is True
     assert sent == [1, 2]
@@ -65,9 +59,28 @@ def create_app(shop) -> FastAPI:
     return app
 
 
+class Orders:
+    def __init__(self, db: AsyncSession):
+        self.db = db
+
+    async def place(self, sku):
+        self.db.add(order := Order(sku=sku))
+        await self.db.commit()
+        return order.id
+
+
 async def test_the_dependency_injection_example_runs(shop):
-    page = Page(SETUPS, **shop.names | NAMES, app=create_app(shop))
-    await page.run("setup_dishka(")
+    class Services(Provider):
+        orders = provide(Orders, scope=Scope.REQUEST)
+
+        @provide(scope=Scope.REQUEST)
+        async def open_session(self) -> AsyncIterator[AsyncSession]:
+            async with shop.sessions() as db:
+                yield db
+
+    page = Page(SETUPS, **shop.names, app=create_app(shop))
+    await page.run("@inject", inject=inject, FromDishka=FromDishka, Orders=Orders)
+    setup_dishka(make_async_container(Services()), page["app"])
     async with shop.database():
         assert [(await post(page["app"], "/orders?sku=tea")).json() for _ in range(2)] == [1, 1]
         assert await shop.column(Order.sku) == ["tea"]

@@ -126,29 +126,6 @@ def test_the_search_leaves_out_the_pages_for_contributors(tab) -> None:
     assert tab.locator('#search-results a[href^="development/"]').count() == 0
 
 
-@pytest.mark.parametrize(
-    ("page", "texts"),
-    [
-        ("index.html", ["def place_order", "pip install"]),
-        ("one-page.html", ["@landed.effect"]),
-    ],
-)
-def test_a_first_page_shows_its_code_on_the_first_screen(tab, page: str, texts: list[str]) -> None:
-    tab.set_viewport_size({"width": 1280, "height": 900})
-    tab.goto((SITE / page).as_uri())
-    for text in texts:
-        expect(tab.locator("article pre", has_text=text).first).to_be_in_viewport(ratio=1)
-
-
-def test_the_sidebar_expands_only_the_section_of_the_current_page(tab) -> None:
-    tab.set_viewport_size({"width": 1280, "height": 900})
-    tab.goto((SITE / "reference/jobs.html").as_uri())
-    expect(tab.locator('.sidebar-tree a[href="worker.html"]')).to_be_visible()
-    for other in ("operations/hosting", "log/aggregates"):
-        expect(tab.locator(f'.sidebar-tree a[href="../{other}.html"]')).to_have_count(1)
-        expect(tab.locator(f'.sidebar-tree a[href="../{other}.html"]')).to_be_hidden()
-
-
 def test_user_documentation_pages_fit_a_phone_screen_without_horizontal_scrolling(tab) -> None:
     tab.set_viewport_size({"width": 375, "height": 800})
     too_wide = []
@@ -163,7 +140,7 @@ def test_user_documentation_pages_fit_a_phone_screen_without_horizontal_scrollin
 @pytest.mark.parametrize("system", ["light", "dark"])
 def test_a_docs_diagram_follows_the_selected_light_or_dark_theme(tab, system: str) -> None:
     tab.emulate_media(color_scheme=system)
-    tab.goto((SITE / "reference/outcomes.html").as_uri())
+    tab.goto((SITE / "reference/effect-states.html").as_uri())
     image, seen = tab.locator("article img"), {}
     for theme in ("light", "dark"):
         tab.evaluate("theme => document.body.dataset.theme = theme", theme)

@@ -1,4 +1,4 @@
-"""The second tutorial's commands, run against the subscription service, print what the page shows."""
+"""The commands in the subscription service's README print what it shows."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def test_the_subscription_tutorial_commands_print_the_documented_output(tmp_path
     )
     for name in ("local.env", "fake_providers.py", "test_subscriptions.py"):
         (folder / name).write_text(adapt(folder / name), "utf-8")
-    page = adapt(ROOT / "docs/tutorial-subscriptions.md")
+    page = adapt(ROOT / "examples/applications/subscriptions/README.md")
     startup, shell_state = re.findall(r"```sh\n(.*?)```", page, re.DOTALL)
     _install, settings, migration, *servers = startup.splitlines()
     env = {

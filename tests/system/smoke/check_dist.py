@@ -6,14 +6,15 @@
 import asyncio
 import json
 import os
-import shutil
 import socket
+import sqlite3
 import subprocess
 import sys
 import tarfile
 import time
 import tomllib
 import zipfile
+from contextlib import closing
 from pathlib import Path
 
 import httpx
@@ -23,6 +24,7 @@ from sqlalchemy import make_url
 from landed import __version__
 from tests.support import brokers
 from tests.support.broker_peers import cloudevent, peer_of
+from tests.support.pages import Page
 from tests.support.tutorial import follow_tutorial
 
 HERE = Path(__file__).parent
@@ -57,11 +59,13 @@ def run(*command, cwd, **environ):
     return ran.stdout
 
 
-def install(extra, folder):
-    """Install the wheel with one extra into a new environment, and return its bin directory."""
+def install(extra, folder, *, from_git=False):
+    """Install the wheel, or the last commit, with one extra into a new environment, and return its bin directory."""
     uv, binaries = (sys.executable, "-m", "uv"), folder / "venv/bin"
     run(*uv, "venv", "--python", sys.executable, binaries.parent, cwd=folder)
     requirement = f"{WHEEL}[{extra}]" if extra else WHEEL
+    if from_git:
+        requirement = f"landed[{extra}] @ git+{ROOT.as_uri()}"
     run(*uv, "pip", "install", "--python", binaries / "python", requirement, cwd=folder)
     return binaries
 
@@ -107,13 +111,14 @@ def test_the_tutorial_works_from_the_wheel_alone(tmp_path):
     follow_tutorial(folder, install("fastapi", tmp_path))
 
 
-def test_the_readmes_example_charges_once_from_the_wheel_alone(tmp_path):
-    binaries = install("fastapi", tmp_path)
+@pytest.mark.parametrize("origin", ["wheel", "git"])
+def test_the_readmes_example_charges_once_outside_the_checkout(origin, tmp_path):
+    binaries = install("fastapi", tmp_path, from_git=origin == "git")
     (folder := tmp_path / "empty").mkdir()
-    shutil.copy(EXAMPLES / "idempotency/charge_once.py", folder)
+    (folder / "shop.py").write_text(Page("README.md").source("def charge"))
     with socket.create_server(("127.0.0.1", 0)) as free:
         port = free.getsockname()[1]
-    command = [binaries / "landed", "dev", "charge_once:app", "--port", str(port)]
+    command = [binaries / "landed", "dev", "shop:app", "--port", str(port)]
     pipes = {"stdout": subprocess.PIPE, "stderr": subprocess.STDOUT, "text": True}
     transport = httpx.HTTPTransport(retries=8)  # until the server listens
     with (
@@ -125,8 +130,9 @@ def test_the_readmes_example_charges_once_from_the_wheel_alone(tmp_path):
                 placed = http.post("/orders?card=pm_card_visa", headers={"Idempotency-Key": "1"})
                 assert placed.json() == {"id": 1}
             deadline = time.monotonic() + 60
-            while (orders := http.get("/orders").json()) != [{"id": 1, "state": "paid"}]:
-                assert time.monotonic() < deadline, orders
+            with closing(sqlite3.connect(folder / "shop.sqlite")) as db:
+                while (orders := db.execute("SELECT * FROM orders").fetchall()) != [(1, "paid")]:
+                    assert time.monotonic() < deadline, orders
         finally:
             server.terminate()
         output = server.stdout.read()
