@@ -224,7 +224,7 @@ async def test_a_new_incident_is_logged_at_once_and_its_waiting_alert_is_not_ove
     shop = PagingShop(app_db)
     async with shop.running():
         await shop.fail(shop.effects[0])
-        assert "its page follows within 60 s" in caplog.text
+        assert "its alert follows within 60 s" in caplog.text
         await shop.deliver(after=61)
         await shop.fail(shop.effects[1])
         await shop.deliver(after=HOUR - 5)

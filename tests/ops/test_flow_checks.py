@@ -35,7 +35,7 @@ async def test_the_doctor_groups_the_flows_that_a_release_would_stall(app_db, mo
     code, report = await examine(release := FlowShop(app_db, changes=["screen"]))
     (problem,) = report["deploy"]
     assert code == 1
-    assert problem.startswith("This release would stall 5 running flows of checkout.")
+    assert problem.startswith("This version would stall 5 running flows of checkout.")
     assert 'flow.added("release")' in problem
     assert app_db.transact(lambda conn: conn.execute(select(flows)).all()) == before
     assert release.notes() == []

@@ -137,7 +137,7 @@ def schedule(
     # Incidents without a cause can come in thousands, so only one that enqueues a task is logged.
     if is_new and not is_raised and (alert.cause or is_enqueued) and not _IS_DRY_RUN.get():
         _LOG.warning(
-            "Incident %s has opened (%s). Unless it closes, its page follows within %.0f s. "
+            "Incident %s has opened (%s). Unless it closes, its alert follows within %.0f s. "
             "Run `landed incidents list` to see it now.",
             cause,
             alert.kind,

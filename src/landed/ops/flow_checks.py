@@ -45,7 +45,7 @@ class StallingFlows:
         noun = "flow" if self.count == 1 else "flows"
         verb = "does not repair" if self.is_known else "would stall"
         state = "stalled" if self.is_known else "running"
-        return f"This release {verb} {self.count:,} {state} {noun} of {self.function}. {self.error}"
+        return f"This version {verb} {self.count:,} {state} {noun} of {self.function}. {self.error}"
 
 
 def check_running(database: Database, registry: Registry) -> list[StallingFlows]:

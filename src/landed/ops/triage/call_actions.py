@@ -41,7 +41,7 @@ def _enqueue(db: AppConnection, registry: Registry | None, row: RowMapping) -> s
     if (call := held_calls.parse(row["description"])) is None:
         return "The call cannot be decrypted. Check LANDED_ENCRYPTION_KEYS."
     if (enqueue := registry.section(Enqueuers).get((call.kind, call.function))) is None:
-        return f"This release does not have {call.function}. Deploy one that does, or discard the call."
+        return f"This version does not have {call.function}. Deploy one that does, or discard the call."
     # A restore may have lost an earlier decision, and with it an effect that was then sent.
     cause = Cause(kind="local", id=row["subject_id"], since_us=row["opened_at"])
     try:

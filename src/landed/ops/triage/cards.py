@@ -96,7 +96,7 @@ _SENT_MAIL: Final = (
 _BLOCKING: Final = " Later work with the same order_by= key waits until this is resolved."
 _CONTINUING: Final = (
     "Landed keeps retrying for three days, with growing delays, and closes this incident when that "
-    "succeeds. A new release retries at once."
+    "succeeds. A new deploy retries at once."
 )
 _ALL_WAIT: Final = " None of them is sent again until you decide."
 _ALL_CONTINUE: Final = (

@@ -113,7 +113,7 @@ class _PageSink:
         except Exception as e:  # noqa: BLE001  # it must not affect the other hooks
             error = prepare_error(e)
             _LOG.warning(
-                "A page has failed, and will be retried: %s", error
+                "An alert has failed, and will be retried: %s", error
             )  # it opens no incident
             return NotDelivered(error)
         return None

@@ -273,10 +273,10 @@ KINDS: Final[Mapping[str, IncidentText]] = {
         "may have been executed before a restore or failover", _LOST_RETRY, _RESOLVE
     ),
     "arguments_mismatch": IncidentText(
-        "cannot be called by this release",
-        "{detail}. The effect stays pending, and runs when a release accepts its arguments.",
+        "cannot be called by this version",
+        "{detail}. The effect stays pending, and runs when a version accepts its arguments.",
         (_DISCARD,),
-        description_many="{detail}. The effects stay pending, and run when a release accepts their arguments.",
+        description_many="{detail}. The effects stay pending, and run when a version accepts their arguments.",
     ),
     "contradiction": IncidentText(
         "was executed unexpectedly",
@@ -380,15 +380,15 @@ KINDS: Final[Mapping[str, IncidentText]] = {
     ),
     "unreadable": IncidentText(
         "cannot be processed",
-        "The payload is stored unchanged, and {release} does not accept it. Deploy a release that does.",
+        "The payload is stored unchanged, and {release} does not accept it. Deploy a version that does.",
         _RETRY_OR_DISCARD,
-        description_many="The payloads are stored unchanged, and {release} does not accept them. Deploy a release "
+        description_many="The payloads are stored unchanged, and {release} does not accept them. Deploy a version "
         "that does.",
     ),
     "unregistered": IncidentText(
         "is waiting for a missing function",
         "No running worker has the code for this work, as after a rollback or a rename. The work is stored, and runs "
-        "when a release with {function} returns. Later events about the same object are delayed briefly. "
+        "when a version with {function} returns. Later events about the same object are delayed briefly. "
         "Later work with the same order_by= key waits until this is resolved. Other work is not affected. "
         "Discarding drops only these tasks of {function}.",
         (_DISCARD,),
@@ -461,7 +461,7 @@ KINDS: Final[Mapping[str, IncidentText]] = {
         "is waiting for a worker",
         "{detail}. Its work is stored, and has been due for more than five minutes. This incident "
         "closes when such a worker starts, or when you pause the function or cancel its work. "
-        "Acknowledge it only if a release has removed the function, because otherwise it opens again.",
+        "Acknowledge it only if a deploy has removed the function, because otherwise it opens again.",
         (_ACKNOWLEDGE,),
     ),
     "database_restored": IncidentText(

@@ -427,7 +427,7 @@ class Arguments:
             self._signature.bind(**self.decode(json.loads(stored)))
         except TypeError as e:
             return (
-                f"The stored arguments do not match {self._name}({', '.join(self._codecs)}): {e}. Deploy a release "
+                f"The stored arguments do not match {self._name}({', '.join(self._codecs)}): {e}. Deploy a version "
                 "that accepts them. A new parameter needs a default value, and a parameter that was removed "
                 "or rolled back must stay until the waiting work is done"
             )

@@ -154,7 +154,7 @@ def activate_tenant(tenants: Tenants | None, tenant: str | None) -> Iterator[Non
     if tenants is None:
         if tenant is not None:
             raise ActivationError(
-                f"The work belongs to the tenant {tenant}, but this release has no tenants. Pass "
+                f"The work belongs to the tenant {tenant}, but this version has no tenants. Pass "
                 "tenants=Tenants(...) to Landed."
             )
         yield
