@@ -58,6 +58,7 @@ async def test_an_effects_now_method_waits_for_its_result_and_raises_inside_a_tr
             assert (await too_early.later(db, 2)).state == "done"
 
 
+@pytest.mark.slow
 async def test_an_exception_in_an_effect_before_any_request_is_sent_is_logged(
     app_db: AppDb, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
@@ -87,6 +88,7 @@ async def test_an_exception_in_an_effect_before_any_request_is_sent_is_logged(
     assert "pay_out 8 raised an exception" in caplog.text
 
 
+@pytest.mark.slow
 async def test_the_same_effect_gets_different_idempotency_keys_in_two_separate_databases(
     tmp_path: Path,
 ) -> None:

@@ -89,6 +89,7 @@ async def test_a_text_works_up_to_its_limit_and_is_refused_beyond_it(app_db, nam
         assert await shop.incidents() == []
 
 
+@pytest.mark.slow_after_first
 @on_sqlite
 @pytest.mark.parametrize("name", PAYLOADS)
 async def test_a_payload_that_is_too_large_or_too_deep_is_refused(app_db, name):
@@ -131,6 +132,7 @@ async def test_run_refuses_a_long_key_and_a_deep_argument(app_db):
             shop.landed.run_sync(keep, Key.shared("k"), db, nest(100_000))
 
 
+@pytest.mark.slow
 async def test_a_long_error_is_cut(app_db):
     app = SampleApp(app_db)
 
@@ -154,6 +156,7 @@ async def test_a_batch_that_a_read_function_returns_has_the_same_limit(app_db):
         assert (await source.receive({}, b"{}")).headers["landed-disposition"] == "quarantined"
 
 
+@pytest.mark.slow
 @on_postgres
 async def test_a_long_series_of_messages_keeps_its_order_and_has_no_gaps(app_db):
     async with LimitShop(app_db) as shop:

@@ -134,6 +134,7 @@ async def test_an_erasure_under_a_replicator_reports_the_old_bytes_and_does_the_
         assert await cards.store.erase(cards.cards["7"]) is True
 
 
+@pytest.mark.slow
 @on_postgres
 @pytest.mark.parametrize(("options", "epoch"), [("--yes", 1), ("", 0), ("--nothing-lost --yes", 0)])
 async def test_restore_tells_the_log_of_a_restored_snapshot(app_db, cli, options, epoch):

@@ -101,6 +101,7 @@ def test_the_json_parser_does_not_count_brackets_inside_strings_toward_its_nesti
     assert json.loads(text) == parse_json(text.encode())
 
 
+@pytest.mark.slow
 @given(st.lists(st.binary()), st.lists(st.binary()))
 def test_different_lists_of_byte_strings_never_encode_to_the_same_hash_input(
     one: list[bytes], other: list[bytes]

@@ -76,6 +76,7 @@ async def test_a_chord_takes_one_insert(app_db):
     assert sum("INSERT" in statement for statement in statements) == 1
 
 
+@pytest.mark.slow
 async def test_a_backlog_delays_no_other_queue(app_db):
     async with CeleryShop(app_db) as shop:
         with shop.sessions.begin() as db:

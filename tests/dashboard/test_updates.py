@@ -48,6 +48,7 @@ class WatchedShop(SampleApp):
         return sorted(f"{end['by']} {end['resolution']}" for end in result["endings"])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("path", ["/api/incidents?", "/api/find?q=order/1&"])
 async def test_a_held_request_returns_the_first_change(app_db, path):
     async with WatchedShop(app_db) as shop, page_of(shop) as page:
@@ -144,6 +145,7 @@ async def test_the_endings_of_a_large_incident_count_all_of_its_subjects(app_db)
         ]
 
 
+@pytest.mark.slow
 async def test_a_search_with_a_colleagues_digest_is_audited_once_an_hour(app_db, monkeypatch):
     async with WatchedShop(app_db) as shop, page_of(shop) as ann, page_of(shop, "bob") as bob:
         await shop.fail("1")

@@ -54,6 +54,7 @@ def test_the_django_projects_webhook_job_and_effect_tests_pass(
     assert "warning" not in ran.stdout.splitlines()[-1], ran.stdout
 
 
+@pytest.mark.slow
 def test_the_django_shop_example_passes_its_own_tests(tmp_path):
     manage = Path(__file__).parents[2] / "examples/applications/django_shop/manage.py"
     ran = forked.run([sys.executable, str(manage), "test", "shop"], cwd=tmp_path, timeout=120)

@@ -134,6 +134,7 @@ def add_tombstone(set_plan: Any, kind: str) -> None:
     set_plan.tombstone(in_loop if kind == "async" else in_thread)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("app_db", "kind", "fault", "state", "plans"),
     [
@@ -165,6 +166,7 @@ async def test_a_tombstone_resolves_an_unknown_effect_that_blocks_a_newer_one(
 # --- Lookups
 
 
+@pytest.mark.slow_after_first
 @on_sqlite
 @pytest.mark.parametrize(
     ("returned", "final_after", "state"),

@@ -20,6 +20,7 @@ async def give_up(shop, charge, *orders):
     assert await shop.resolve(incident, "discard", no_approver=True) == 200
 
 
+@pytest.mark.slow
 async def test_a_given_up_outcome_reaches_only_the_done_function_that_handles_it(app_db):
     shop = EffectShop(app_db)
     charge = shop.effect(has_done=True)

@@ -53,6 +53,7 @@ async def test_the_retry_of_a_task_creates_no_second_effect(
     assert ["stopped waiting" in error for error in errors] == [True] * is_held
 
 
+@pytest.mark.slow_after_first
 @on_sqlite
 @pytest.mark.parametrize("problem", [KeyProblem, Rejected])
 async def test_another_error_with_the_code_of_a_wait_does_not_hold_the_retry(app_db, problem):

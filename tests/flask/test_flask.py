@@ -268,6 +268,7 @@ def test_a_job_must_state_whether_it_is_atomic(small_shop):
         small_shop.landed.job(key="{order}")(thank)
 
 
+@pytest.mark.slow
 def test_a_webhook_a_job_and_an_effect_run_with_db_session_in_an_application_context(shop):
     stripe, attempts = shop.landed.webhooks(Stripe()), count()
 

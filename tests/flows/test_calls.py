@@ -19,6 +19,7 @@ from tests.support.sample_app import note
 __all__ = ["shop"]
 
 
+@pytest.mark.slow
 @EACH_WAY
 async def test_a_proven_rejection_is_compensated_and_opens_no_incident(app_db, way):
     async with (shop := Checkouts(app_db, None if way == "sync" else way)):
@@ -33,7 +34,7 @@ async def test_a_proven_rejection_is_compensated_and_opens_no_incident(app_db, w
     assert shop.notes() == ["reserved", "reserved", "released"]
 
 
-@pytest.mark.slow_after_first
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("status", "action", "state", "sent"),
     [
@@ -209,7 +210,7 @@ async def test_a_cancelled_or_expired_effect_is_a_rejection(shop):
     assert (codes, shop.sent()) == (["cancelled", "cancelled"], [])
 
 
-@pytest.mark.slow_after_first
+@pytest.mark.slow
 @pytest.mark.parametrize("status", [200, 422])
 async def test_a_flow_takes_the_result_of_an_effect_that_has_its_key(shop, status):
     shop.body, shop.statuses = shop.sell, {"/ship/1": status}

@@ -43,7 +43,7 @@ def screen(shop, flow, order):
     flow.call(shop.refund, order)
 
 
-@pytest.mark.slow_after_first
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("careless", "line", "declared", "sent"),
     [
@@ -114,6 +114,7 @@ async def test_a_replay_must_use_the_whole_journal_unambiguously(shop, body, err
     assert error in shop.errors()[0]
 
 
+@pytest.mark.slow
 async def test_a_removed_call_is_awaited_and_a_rollback_reads_its_value(shop):
     def first(flow, order):
         payment = flow.call(shop.charge.options(after=DAY), order)
@@ -177,6 +178,7 @@ async def test_a_removed_wait_still_raises_its_cancellation(shop):
         assert await shop.state() == "cancelled"
 
 
+@pytest.mark.slow
 async def test_aliases_rename_a_step_and_an_effect_in_both_directions(app_db):
     old, new = Checkouts(app_db), Checkouts(app_db)
     hold, block = old.add_effect("hold"), new.add_effect("block", aliases=["hold"])

@@ -86,6 +86,7 @@ async def test_a_rejected_step_is_rolled_back_and_not_run_again(shop):
     assert (runs, shop.notes(), shop.sent()) == (["1"], [], ["/refund/1"])
 
 
+@pytest.mark.slow
 async def test_a_polling_step_holds_back_no_earlier_step_and_adds_nothing(shop):
     polls, script = [], [OSError("down"), Snooze(after=5), Snooze(after=5), None]
 

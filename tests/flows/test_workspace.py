@@ -116,6 +116,7 @@ async def test_tenants_with_one_key_have_flows_and_signals_of_their_own(
     }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("app_db", "driver"), ASYNC_DRIVERS[:2], indirect=["app_db"])
 async def test_the_harness_runs_a_flow_on_its_clock(app_db, driver):
     shop = Checkouts(app_db, driver)

@@ -197,6 +197,7 @@ BODIES = {
 
 
 # Werkzeug's parser does not close the file of a form that is cut off.
+@pytest.mark.slow_after_first
 @pytest.mark.filterwarnings("ignore:[Uu]nclosed file:ResourceWarning")
 @pytest.mark.parametrize("kind", BODIES)
 @pytest.mark.parametrize("size", [5000, 3 * MIB])
@@ -222,6 +223,7 @@ def test_a_request_that_is_cut_off_does_not_start_or_use_its_key(site, kind, siz
     gc.collect()
 
 
+@pytest.mark.slow_after_first
 @pytest.mark.parametrize("size", [0, 500_000, MIB, MIB + 1, 3 * MIB, 17 * MIB])
 def test_a_route_reads_the_whole_body_that_landed_has_read_first(site, size):
     body = random.randbytes(size)
@@ -268,6 +270,7 @@ def test_an_upload_is_replayed_if_and_only_if_it_has_the_same_parts(
     assert site.starts == starts + 1
 
 
+@pytest.mark.slow_after_first
 @pytest.mark.parametrize("before", [None, "read"])
 @pytest.mark.parametrize("kind", ["json", "x-www-form-urlencoded"], ids=["json", "curl's default"])
 def test_a_large_body_whose_end_has_changed_is_a_different_request(site, before, kind):
@@ -310,6 +313,7 @@ STORED_BY_0_6 = "f61c480c6bd820c9934973795d8196c10d0a166beb2ecafb8518f8de7071b7b
 """The same column of 0.6.0, for 17 MiB of zeros."""
 
 
+@pytest.mark.slow_after_first
 @pytest.mark.parametrize("kind", ["json", "form"])
 @pytest.mark.parametrize("size", [1000, MIB, 2 * MIB])
 def test_a_retry_is_recognized_if_the_previous_release_stored_its_key(site, kind, size):
@@ -337,6 +341,7 @@ def test_a_body_above_the_applications_limit_is_not_awaited(new_site):
     assert response.bytes_read < 3 * MIB or type(site) is body_sites.AsgiDjangoBodySite
 
 
+@pytest.mark.slow_after_first
 @pytest.mark.parametrize("headers", [{}, CHUNKED], ids=["17 MiB", "chunked"])
 def test_a_route_starts_before_the_end_of_a_larger_or_undeclared_upload(site, headers):
     body, content_type = encode_form(("photo", bytes((3 if headers else 17) * MIB)))
@@ -359,6 +364,7 @@ def skip_chunked(site, headers):
         pytest.skip("Django does not read a chunked body under WSGI")
 
 
+@pytest.mark.slow_after_first
 @pytest.mark.parametrize("path", ["/raw", "/inside"])
 @pytest.mark.parametrize(("size", "headers"), [(17 * MIB, {}), (MIB, CHUNKED), (4 * MIB, CHUNKED)])
 def test_all_that_a_route_has_read_is_compared_with_its_retry(site, path, size, headers):
@@ -374,6 +380,7 @@ def test_all_that_a_route_has_read_is_compared_with_its_retry(site, path, size, 
     assert (site.send(path, others[0], headers).status, site.starts) == (422, 1)
 
 
+@pytest.mark.slow_after_first
 @pytest.mark.parametrize("path", ["/raw", "/inside"])
 @pytest.mark.parametrize("end", ["closed", "reset"])
 def test_the_whole_retry_of_an_upload_that_was_cut_off_reaches_the_route(site, path, end):
@@ -403,6 +410,7 @@ def test_a_route_that_reads_a_part_of_its_body_is_compared_by_that_part(site):
     assert ([each.status for each in sent], site.starts) == ([200, 200, 422], 1)
 
 
+@pytest.mark.slow_after_first
 def test_a_route_reads_its_whole_body_after_run_has_replayed(site):
     body = random.randbytes(17 * MIB)
     for chunk_bytes in 900_000, 64 * 1024:
@@ -410,6 +418,7 @@ def test_a_route_reads_its_whole_body_after_run_has_replayed(site):
     assert site.starts == 1
 
 
+@pytest.mark.slow_after_first
 def test_a_form_above_16_mib_is_compared_without_its_boundary(site):
     statuses = [
         site.send(
@@ -438,6 +447,7 @@ def test_an_upload_that_an_earlier_release_stored_without_a_mark_is_replayed(sit
     assert (site.send("/raw", body).body, site.starts) == (digest([body]), 1)
 
 
+@pytest.mark.slow_after_first
 @pytest.mark.parametrize("path", ["/raw", "/inside"])
 def test_a_large_upload_and_its_retry_need_little_memory(site, path):
     body = bytes(40 * MIB)
@@ -502,6 +512,7 @@ def test_an_upload_needs_no_writable_disk(site, monkeypatch, tmp_path, disk):
     assert site.send("/raw", body).body == digest([body])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("chunk_bytes", [64 * 1024, 16 * MIB])
 def test_an_upload_of_16_mib_adds_at_most_4_mib_of_memory(site, chunk_bytes):
     parts = ("csrf_token", b"token"), ("photo", random.randbytes(16 * MIB - 1000))

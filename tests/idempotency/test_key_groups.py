@@ -54,6 +54,7 @@ async def open_shop(url, driver, decorate=lambda route: route):
             yield shop
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(2))
 async def test_each_key_runs_once_and_replays_its_own_response(app_db, driver, seed):
     numbers = random.Random(seed).choices(range(100), k=150)

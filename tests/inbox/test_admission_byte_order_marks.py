@@ -35,6 +35,7 @@ def listen(app_db, provider, **options):
     return app, send, seen
 
 
+@pytest.mark.slow_after_first
 @pytest.mark.parametrize("provider", [CloudEvents, Paystack, Stripe])
 @pytest.mark.parametrize("document", [EVENT, [EVENT]], ids=["event", "batch"])
 async def test_a_webhook_with_a_byte_order_mark_is_handled(app_db, provider, document):

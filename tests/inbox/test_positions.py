@@ -132,6 +132,7 @@ async def test_a_failed_event_steps_aside_unless_the_order_is_strict(
     assert shop.notes() == handled
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("failures", "order"), [(3, ["first", "second"]), (4, ["second", "first"])]
 )
@@ -149,6 +150,7 @@ async def test_a_failed_event_keeps_its_place_for_three_retries(shop: ReplayShop
     assert shop.notes() == order
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("retries", [1, 2, 3, None])
 async def test_an_update_that_needs_a_later_creation_completes(shop: ReplayShop, retries):
     @shop.stripe.on("created", "updated", retries=retries, backoff=60)

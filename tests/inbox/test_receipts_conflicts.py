@@ -29,6 +29,7 @@ def alerted_severities(caplog: pytest.LogCaptureFixture) -> list[str]:
     return [json.loads(alert.removeprefix("conflict "))["severity"] for alert in alerts]
 
 
+@pytest.mark.slow
 @sync_and_async
 async def test_each_conflict_is_decided_alone_and_reaches_the_handler_of_its_own_type(
     app_db, driver
@@ -61,6 +62,7 @@ async def test_each_conflict_is_decided_alone_and_reaches_the_handler_of_its_own
         assert event_ids(app_db) == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("button", "label", "payments"),
     [(0, "Reject all 3 as repeats", 3), (1, "Release all 3 as other events", 6)],
@@ -94,6 +96,7 @@ async def test_both_decisions_are_offered_and_the_first_credits_a_repeat_once(
         assert (len(credited), await bank.incidents()) == (payments, [])
 
 
+@pytest.mark.slow
 async def test_a_flood_under_one_id_pages_once_and_holds_up_no_key(app_db, caplog):
     async with Bank(app_db, order_by="{account}") as bank:
         await bank.send("paid", 0, account="a")
@@ -147,6 +150,7 @@ async def test_after_retention_a_redelivery_is_a_duplicate_and_a_conflict_can_be
         assert bank.notes() == ["paid paid 1", "refunded refunded 2"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("reference", "action"), [("ann", "release"), ("thank/1", "reject")])
 async def test_an_erasure_covers_the_conflicts_of_its_subject_once_they_are_decided(
     app_db, reference, action

@@ -95,6 +95,7 @@ class SourceShop(SampleApp):
 # --- Types without a handler ---
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("how", ["resend", "release"])
 async def test_an_event_without_a_handler_is_handled_once_after_a_handler_is_deployed(app_db, how):
     async with SourceShop(app_db, ignore=["invoice.*"], owner="billing") as old:
@@ -240,6 +241,7 @@ async def test_a_custom_providers_time_never_loses_its_event(app_db):
 # --- Models, versions and conditions ---
 
 
+@pytest.mark.slow
 @sync_and_async
 async def test_a_handler_receives_only_events_that_match_its_model_versions_and_condition(
     app_db, driver
@@ -598,6 +600,7 @@ async def test_a_live_event_at_a_test_source_is_quarantined_with_the_fix(app_db:
         assert (shop.notes(), 'Set mode="live"' in incident["error"]["text"]) == (["test"], True)
 
 
+@pytest.mark.slow_after_first
 @on_sqlite
 @pytest.mark.parametrize("place", ["IN_API_KEY", "STRIPE_API_KEY", "api_key=", "Stripe.api"])
 @pytest.mark.parametrize(
@@ -635,6 +638,7 @@ async def test_one_live_key_keeps_stripes_test_events_out(
         assert (shop.notes(), await shop.incidents()) == ([], [])
 
 
+@pytest.mark.slow
 async def test_a_test_event_without_a_key_or_a_mode_waits_for_the_mode(
     app_db: AppDb, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -218,6 +218,7 @@ async def test_a_recovered_hook_is_called_for_an_old_incident_only_if_another_ho
     assert calls == ["pay"] * (1 + has_other_hook)
 
 
+@pytest.mark.slow
 async def test_a_new_incident_is_logged_at_once_and_its_waiting_alert_is_not_overdue(
     app_db, caplog
 ):

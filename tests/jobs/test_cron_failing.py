@@ -42,6 +42,7 @@ async def run_hours(
     conn.engine.dispose()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("options", "takes_tick", "counts"),
     [
@@ -139,6 +140,7 @@ async def test_a_tick_does_not_wait_for_a_run_that_the_application_has_delayed(
     assert calls == [30, 46, 0]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("database", ["sqlite", "postgres"])
 async def test_a_waiting_tick_reads_as_many_rows_for_any_backlog(
     database, request, tmp_path, monkeypatch
@@ -206,6 +208,7 @@ def test_a_tick_waits_for_a_run_within_its_timeout(simulate):
     simulate(scenario)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("atomic", "hangs"), [(False, 1), (True, 1), (True, 2)])
 def test_a_schedule_continues_beside_a_run_that_hangs(simulate, atomic, hangs):
     """After two hanging calls, an atomic run is held back until another run has succeeded."""
@@ -223,6 +226,7 @@ def test_a_schedule_continues_beside_a_run_that_hangs(simulate, atomic, hangs):
     simulate(scenario)
 
 
+@pytest.mark.slow
 def test_a_schedule_continues_beside_a_frozen_worker_that_cannot_report_its_run(simulate):
     calls: list[None] = []
 
@@ -243,6 +247,7 @@ def test_a_schedule_continues_beside_a_frozen_worker_that_cannot_report_its_run(
     simulate(scenario)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("atomic", [False, True])
 def test_a_schedule_continues_after_the_worker_of_its_run_has_died(simulate, atomic):
     calls: list[None] = []

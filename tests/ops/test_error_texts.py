@@ -3,6 +3,7 @@
 import json
 
 import httpx
+import pytest
 from pydantic import BaseModel
 
 from landed import Operator, ReceivedEvent, Result, Retry
@@ -72,6 +73,7 @@ async def read_everything(app, operator):
     return json.dumps([incidents, activity, *(response.json() for response in responses)])
 
 
+@pytest.mark.slow
 @EACH_WAY
 async def test_only_an_operator_with_full_access_sees_a_message(app_db, way):
     pages = []

@@ -75,6 +75,7 @@ WRAPPERS = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("wrapper", WRAPPERS)
 @pytest.mark.parametrize("driver", ["psycopg", "psycopg2"])
 @on_postgres
@@ -144,6 +145,7 @@ async def test_a_failed_autoflush_shows_its_reason_without_the_parameters(app_db
         await bank.check(2)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("module", "name"), [("django.db", "IntegrityError"), ("asyncpg", "RaiseError")]
 )

@@ -126,6 +126,7 @@ assert get_type_hints(Landed.intake.fget)["return"].__name__ == "Intake"  # a la
 """
 
 
+@pytest.mark.slow
 def test_a_worker_with_only_jobs_imports_no_heavy_package(tmp_path):
     (tmp_path / "shop.py").write_text(JOBS_ONLY)
     command = [sys.executable, "-c", JOBS_SCRIPT]

@@ -3,6 +3,8 @@
 import re
 from pathlib import Path
 
+import pytest
+
 ROOT = Path(__file__).parents[2]
 FOLDERS = ("benchmarks", "demo", "docs", "examples", "src", "tests", "tools")
 
@@ -24,6 +26,7 @@ def find_imported_names(path: Path) -> set[str]:
     return set(re.findall(r"\w+", " ".join(imports))) - {path.stem}
 
 
+@pytest.mark.slow
 def test_no_file_imports_a_test_file() -> None:
     files = [path for folder in FOLDERS for path in (ROOT / folder).rglob("*.py")]
     test_modules = {path.stem for path in files if path.stem.startswith(("test_", "check_"))}

@@ -119,6 +119,7 @@ def options_of(kind: str) -> set[str]:
     return names
 
 
+@pytest.mark.slow_after_first
 @pytest.mark.parametrize("kind", REGISTRATIONS)
 def test_the_random_application_generator_uses_every_public_option_not_explicitly_exempted(
     kind: str,

@@ -27,6 +27,7 @@ async def deliver(
         return await client.post(f"/{provider.name}", content=body, headers=headers)
 
 
+@pytest.mark.slow
 async def test_the_slack_challenge_is_echoed_only_if_it_is_signed(app_db: AppDb) -> None:
     app = SampleApp(app_db)
     slack = Slack("8f742231b10e8888abcd99yyyzzz85a5")

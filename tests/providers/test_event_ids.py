@@ -33,6 +33,7 @@ class App(SampleApp):
         await self.work()
 
 
+@pytest.mark.slow
 async def test_a_sendgrid_event_without_an_id_is_handled_once(app_db):
     # Sources: github.com/sendgrid/docs/issues/2862, and the Event Webhook's reference.
     events = [
@@ -70,6 +71,7 @@ def items_of(app: App) -> list[int]:
     return [event.object["inventory_item_id"] for event in app.seen]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("options", [{}, {"order_by": None}, {"order_by": "{location_id}"}])
 async def test_each_object_of_one_shopify_action_is_handled_once(app_db, options):
     async with App(app_db, Shopify(SECRET), TOPIC, **options) as app:
@@ -80,6 +82,7 @@ async def test_each_object_of_one_shopify_action_is_handled_once(app_db, options
     assert len({event.id for event in app.seen}) == 3
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("item", [1, 2, None], ids=["first", "second", "unknown"])
 async def test_another_shopify_body_is_a_conflict_unless_its_object_is_new(app_db, item):
     async with App(app_db, Shopify(SECRET), TOPIC) as app:
@@ -96,6 +99,7 @@ async def deliver(app: App, webhook_id: str, order: dict, prefix: str = "x-") ->
     await app.send({prefix + name.removeprefix("x-"): v for name, v in headers.items()}, body)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("prefix", ["x-", ""])
 @pytest.mark.parametrize("seed", range(3))
 async def test_each_delivery_to_a_shopify_subscription_is_handled_once(app_db, prefix, seed):

@@ -77,6 +77,7 @@ CASES = [
 ]
 
 
+@pytest.mark.slow
 @on_sqlite
 async def test_the_write_and_the_status_determine_the_outcome(app_db):
     def write(api, case: int, status: str):
@@ -118,6 +119,7 @@ def with_own_client(api):
     return stripe.PaymentIntent.construct_from(intent, "sk_test_1")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("status", ["succeeded", "requires_payment_method"])
 @pytest.mark.parametrize("write", [with_sdk, with_async_sdk, without_sdk, with_own_client])
 async def test_a_processing_payment_is_followed_until_it_is_final(app_db, write, status):
@@ -154,6 +156,7 @@ async def test_an_object_is_read_with_the_account_the_version_and_the_expansions
     )
 
 
+@pytest.mark.slow_after_first
 @on_sqlite
 @pytest.mark.parametrize("status", ["succeeded", "failed"])
 async def test_following_an_object_stores_nothing_for_a_function_that_returns_nothing(
@@ -183,6 +186,7 @@ async def test_a_write_with_another_api_key_needs_a_lookup_of_the_application(ap
     assert (incident["kind"], len(shop.requested), shop.results) == ("accepted", 1, [])
 
 
+@pytest.mark.slow
 @on_sqlite
 async def test_requires_action_opens_an_incident_that_closes_when_the_payment_ends(app_db):
     shop = StripeShop(app_db, with_sdk, "requires_action", "payment_intent")
@@ -224,6 +228,7 @@ async def test_a_failure_in_the_response_to_a_resend_is_final(app_db):
         )
 
 
+@pytest.mark.slow
 @on_sqlite
 async def test_a_refund_that_is_pending_for_weeks_is_not_sent_again_and_alerts_nobody(app_db):
     shop = StripeShop(app_db, refund, "pending")
@@ -253,6 +258,7 @@ async def test_a_write_through_a_recorded_session_is_followed_too(app_db):
         assert (await recorded.get(handle)).value["status"] == "succeeded"
 
 
+@pytest.mark.slow_after_first
 @on_sqlite
 @pytest.mark.parametrize(
     "shape",
@@ -300,6 +306,7 @@ async def test_the_incident_about_an_action_closes_when_the_payment_is_processin
         assert (await shop.finish("succeeded")).succeeded
 
 
+@pytest.mark.slow_after_first
 @on_sqlite
 @pytest.mark.parametrize("status", ["succeeded", "canceled"])
 async def test_a_function_cannot_reject_a_payment_that_is_still_processing(app_db, status):

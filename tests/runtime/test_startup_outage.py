@@ -128,6 +128,7 @@ async def test_a_web_process_starts_at_once_and_its_worker_follows(
         assert await shop.probe() == (200, 200)
 
 
+@pytest.mark.slow
 async def test_a_web_process_also_waits_for_a_migration_that_follows_the_outage(server, caplog):
     server.set_outage("down")
     shop = LateShop(server.url(), auto_migrate=False)

@@ -32,6 +32,7 @@ from tests.support.sdk_clients import serve
 DATABASES = ["postgres"]
 
 
+@pytest.mark.slow
 async def test_the_harness_runs_a_sync_application_and_raises_handler_errors_in_the_test(
     app_db: AppDb,
 ) -> None:
@@ -136,6 +137,7 @@ async def test_advancing_the_harness_clock_runs_cron_ticks_delayed_jobs_and_publ
     sample_app.sessions.kw["bind"].dispose()
 
 
+@pytest.mark.slow
 @on_sqlite
 @pytest.mark.parametrize("client", ["urllib", "httpx", "open connection", "allowed"])
 async def test_the_test_harness_blocks_an_effects_network_access_and_fails_the_test(app_db, client):

@@ -14,6 +14,7 @@ from landed.testing import crash_test
 from tests.idempotency.shop import write
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("form", "ends"), [("run", {(200, 1)}), ("once", {(200, 1), (500, 0), (500, 1)})]
 )

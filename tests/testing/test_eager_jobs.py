@@ -59,6 +59,7 @@ def landed(sessions):
         yield page["landed"]
 
 
+@pytest.mark.slow
 def test_a_job_runs_at_the_commit_and_stores_nothing(landed, sessions, engine):
     @landed.job
     def add(db: Session, n: int) -> None:
@@ -419,6 +420,7 @@ def test_an_async_job_runs_in_the_awaited_commit():
         assert asyncio.run(test()) == [1, 2]
 
 
+@pytest.mark.slow_after_first
 @pytest.mark.parametrize("atomic", [True, False])
 def test_a_flask_job_has_its_own_context(atomic):
     app, db = Flask(__name__), SQLAlchemy()

@@ -231,6 +231,7 @@ def use_savepoints(engine):
     return engine
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_async", [False, True], ids=["sync", "async"])
 @pytest.mark.parametrize(
     "seed", [seed if seed < 2 else pytest.param(seed, marks=pytest.mark.slow) for seed in range(40)]

@@ -11,6 +11,7 @@ from tests.support.databases import on_postgres
 from tests.support.sample_app import SampleApp
 
 
+@pytest.mark.slow
 @on_postgres
 @pytest.mark.parametrize(
     "statement",

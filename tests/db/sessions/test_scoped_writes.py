@@ -41,6 +41,7 @@ async def is_parked(app: SampleApp) -> bool:
     return any("scoped session" in one["error"]["text"] for one in await app.incidents())
 
 
+@pytest.mark.slow
 @on_postgres
 @pytest.mark.parametrize("atomic", [True, False])
 @pytest.mark.parametrize(
@@ -78,6 +79,7 @@ async def test_only_a_write_without_a_commit_fails_the_task(app_db, atomic, step
     assert ("own" in app.notes()) == (atomic and not is_lost)
 
 
+@pytest.mark.slow_after_first
 @on_sqlite
 @pytest.mark.parametrize("atomic", [True, False])
 async def test_an_async_task_fails_too(app_db, atomic):
@@ -100,6 +102,7 @@ async def test_an_async_task_fails_too(app_db, atomic):
         assert await is_parked(app)
 
 
+@pytest.mark.slow_after_first
 @on_sqlite
 @pytest.mark.parametrize(
     ("calls", "is_lost"), [(["add"], True), (["add", "commit"], False), (["read"], False)]
@@ -146,6 +149,7 @@ async def test_a_request_on_the_same_event_loop_keeps_its_writes(app_db):
         assert (app.notes(), await app.incidents()) == (["request"], [])
 
 
+@pytest.mark.slow_after_first
 @on_sqlite
 @pytest.mark.parametrize("commits", [True, False])
 async def test_landeds_own_scoped_session_needs_a_commit_with_atomic_false(app_db, commits):

@@ -184,6 +184,7 @@ def test_an_abort_also_covers_a_scoped_session_that_landed_was_not_given(app_db,
     assert ("was discarded" in caplog.text, "was rolled back" in caplog.text) == (False, True)
 
 
+@pytest.mark.slow_after_first
 @pytest.mark.parametrize("end", ["close", "nothing", "commit", "rollback"])
 async def test_a_job_that_loses_its_work_gets_an_incident(app_db, end):
     app, job = create(app_db)
@@ -202,6 +203,7 @@ async def test_a_job_that_loses_its_work_gets_an_incident(app_db, end):
         assert len(await app.incidents()) == (end in ("close", "nothing"))
 
 
+@pytest.mark.slow_after_first
 @pytest.mark.parametrize("end", ["close", "commit", "rollback", "raise"])
 async def test_an_async_job_that_loses_its_work_is_parked(app_db, end):
     app, job = create(app_db, "sqlite+aiosqlite")

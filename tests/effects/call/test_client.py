@@ -97,6 +97,7 @@ async def test_a_retry_after_a_lost_response_is_sent_only_to_the_same_endpoint(
     assert (len(sent), states, [one["kind"] for one in incidents]) == expected
 
 
+@pytest.mark.slow
 @on_sqlite
 async def test_a_retried_effect_cannot_send_an_earlier_attempts_post_to_another_host_through_an_sdk(
     app: SampleApp,

@@ -21,6 +21,7 @@ def remote():
         yield served
 
 
+@pytest.mark.slow_after_first
 @SYNC_AND_ASYNC
 @pytest.mark.parametrize(
     ("option", "state", "has_incident"),
@@ -56,6 +57,7 @@ async def test_an_api_without_a_url_reaches_a_private_address_only_if_it_says_so
     assert len(remote.requests) == (state == "confirmed")
 
 
+@pytest.mark.slow_after_first
 @pytest.mark.parametrize("client", ["api", "async api", "own httpx", "own requests", "outbox"])
 async def test_no_log_line_has_the_secret_of_a_url(app, remote, caplog, client):
     caplog.set_level(logging.DEBUG)

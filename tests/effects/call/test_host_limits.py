@@ -190,6 +190,7 @@ def charging(app_db, *, tenants=None, **options):
     sessions.kw["bind"].dispose()
 
 
+@pytest.mark.slow
 def test_a_new_call_overtakes_a_backlog_of_calls_that_always_fail(app_db):
     with charging(app_db, backoff=LONG_BACKOFF_S) as charges:
         charges.enqueue(range(-30, 0), then_s=0.001)

@@ -100,6 +100,7 @@ async def test_a_message_is_delivered_once(app_db, provider):
     assert received.total() == len(HEADERS)
 
 
+@pytest.mark.slow
 @given(
     *[
         st.lists(st.sampled_from([*"01 ,:+-\x1f\x85٣", "Jan", "Mon", "2030", "GMT", "9" * 30])).map(

@@ -31,6 +31,7 @@ async def test_the_value_of_an_effect_that_returns_nothing_is_not_stored(app, no
     assert b"s3cret" not in read_results(app)
 
 
+@pytest.mark.slow_after_first
 @on_sqlite
 @pytest.mark.parametrize("value", [7, False, "", {}])
 async def test_a_returned_value_is_stored_without_the_response(app, value):

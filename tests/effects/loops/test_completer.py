@@ -36,6 +36,7 @@ async def test_tasks_waiting_to_store_an_effects_outcome_end_when_all_asyncio_ta
     assert all(task.cancelled() for task in waiting)
 
 
+@pytest.mark.slow_after_first
 @pytest.mark.parametrize("seed", range(40))
 async def test_a_group_commit_of_outcomes_waits_for_running_api_calls_at_most_three_write_durations(
     seed,

@@ -11,6 +11,7 @@ from tests.support.effect_shop import EffectShop
 from tests.support.internals import tasks as task_rows
 
 
+@pytest.mark.slow
 @on_sqlite
 async def test_a_lookup_that_keeps_killing_its_worker_stops_and_opens_an_incident(app_db):
     shop, lookups = EffectShop(app_db), []

@@ -18,6 +18,7 @@ from tests.support.internals import tasks as task_rows
 RESEND_ONLY = replace(work_records.REPLAYS, lookup=None)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("fault", ["drop", "lose"])
 async def test_without_key_or_lookup_the_effect_stays_unknown_and_opens_an_incident(app_db, fault):
     with serve_fake_api(has_keys=False, faults=deque([fault])) as fake_api:

@@ -11,6 +11,7 @@ from tests.support.sample_app import SampleApp
 DATABASES = ["sqlite"]
 
 
+@pytest.mark.slow_after_first
 @pytest.mark.parametrize("client", ["api", "async api", "httpx", "requests"])
 async def test_a_write_is_retried_if_the_proxy_closes_before_its_tunnel_is_open(app_db, client):
     app = SampleApp(app_db)
@@ -42,6 +43,7 @@ async def test_a_write_is_retried_if_the_proxy_closes_before_its_tunnel_is_open(
     assert [request.line.split()[0] for request in proxy.requests[:2]] == ["CONNECT"] * 2
 
 
+@pytest.mark.slow_after_first
 @pytest.mark.parametrize("header", ["stripe-should-retry", "x-should-retry"])
 @pytest.mark.parametrize(("value", "succeeded"), [("true", True), ("false", False)])
 async def test_a_rejection_that_asks_for_a_retry_is_not_final(app_db, header, value, succeeded):

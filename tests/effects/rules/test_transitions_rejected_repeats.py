@@ -206,6 +206,7 @@ async def test_a_stream_is_not_known_to_be_repeated_unchanged(app_db, create, ex
     assert (len(shop.requested), outcomes(shop)) == (2, expected)
 
 
+@pytest.mark.slow_after_first
 @on_sqlite
 @pytest.mark.parametrize(("react", "expected"), [(return_it, {}), (raise_rejected, {"7": False})])
 async def test_a_bare_status_needs_a_record_of_the_first_request(app_db, react, expected):
@@ -439,6 +440,7 @@ async def test_a_refusal_of_the_last_retry_is_not_sent_again(app_db):
     assert (len(shop.requested), app_db.incidents()[0]["kind"]) == (2, "rejected_repeat")
 
 
+@pytest.mark.slow
 @on_sqlite
 async def test_a_refusal_that_awaits_its_replay_opens_no_incident(app_db):
     shop = EffectShop(app_db, **STORING)
@@ -484,6 +486,7 @@ async def test_found_overrules_only_the_rejection_that_it_names(
     assert all(result.value == {"id": 7} for result in shop.results if result.succeeded)
 
 
+@pytest.mark.slow
 @on_sqlite
 @pytest.mark.parametrize("is_recorded", [True, False])
 async def test_found_with_the_response_overrules_no_status_that_is_retried_or_unknown(

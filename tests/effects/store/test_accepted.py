@@ -50,6 +50,7 @@ class Index(EffectShop):
         return sum(request.method == "POST" for request in self.requested)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("status", ["succeeded", "failed"])
 @pytest.mark.parametrize(
     "declaration",
@@ -113,6 +114,7 @@ async def test_an_accepted_effect_without_a_lookup_opens_an_incident_that_a_rele
         assert (len(fixed.results), fixed.count_writes(), await fixed.incidents()) == (1, 0, [])
 
 
+@pytest.mark.slow
 @on_sqlite
 @pytest.mark.parametrize("ttl", [None, DAY])
 async def test_a_failure_is_final_only_if_no_other_request_may_have_been_executed(app_db, ttl):
@@ -137,6 +139,7 @@ async def test_a_lookup_can_fail_a_write_whose_response_was_lost(app_db):
     assert shop.results == [(False, "lost")]
 
 
+@pytest.mark.slow
 async def test_an_accepted_effect_alerts_only_after_an_hour_without_a_result_or_after_60_days(
     app_db,
 ):

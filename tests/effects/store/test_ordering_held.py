@@ -20,6 +20,7 @@ def received(shop):
     return [(result.key, result.succeeded) for result in shop.results]
 
 
+@pytest.mark.slow
 async def test_retry_all_sends_the_effects_of_each_order_in_that_order(app_db):
     shop = EffectShop(app_db)
     sync = shop.effect(**ORDERED)
@@ -43,6 +44,7 @@ async def test_retry_all_sends_the_effects_of_each_order_in_that_order(app_db):
         assert sorted(keys, key=lambda key: key[0]) == ["7/1", "7/2", "7/3", "8/1", "8/2"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("ending", ["accept", "cancel", "replace"])
 async def test_later_effects_continue_when_a_held_rejection_becomes_final(app_db, ending):
     shop = EffectShop(app_db)
@@ -80,6 +82,7 @@ async def test_an_expected_rejection_holds_up_nothing(app_db):
     assert received(shop) == [("7/1", False), ("7/2", True)]
 
 
+@pytest.mark.slow
 async def test_with_latest_wins_only_done_calls_wait_and_a_retry_keeps_its_version(app_db):
     shop = EffectShop(app_db, contract=Contract(fence=Fence()))
     sync = shop.effect(**ORDERED, version="{revision}", latest_wins=True)

@@ -38,6 +38,7 @@ async def failing_for_four_minutes(app_db, status, deadline=None, **options):
         yield app
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("next_status", "next_kinds"), [(200, []), (401, ["not_executed"]), (500, ["unknown_outcome"])]
 )
@@ -100,6 +101,7 @@ async def test_only_a_response_from_the_provider_ends_an_outage(app_db, failure,
         assert [incident["kind"] for incident in await app.incidents()] == kinds
 
 
+@pytest.mark.slow
 @on_sqlite
 @pytest.mark.parametrize(
     ("status", "options", "kinds"),
@@ -117,6 +119,7 @@ async def test_a_quota_or_one_effect_with_a_deadline_is_no_outage_yet(
         assert [incident["kind"] for incident in await app.incidents()] == kinds
 
 
+@pytest.mark.slow_after_first
 @on_sqlite
 @pytest.mark.parametrize(
     ("api", "kinds"), [(Smtp, ["unknown_outcome"]), (partial(Api, "customers"), [])]

@@ -11,6 +11,7 @@ def cancel(shop, effect, key, **options):
         return effect.cancel(db, key, **options)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("run_done", [True, False])
 async def test_one_call_cancels_an_effect_and_says_whether_done_runs(app_db, run_done):
     shop = EffectShop(app_db)

@@ -30,6 +30,7 @@ def create_shop(app_db, statuses, *, is_sync=False, has_keys=False, **options):
     return app, declare(charge_sync if is_sync else charge)
 
 
+@pytest.mark.slow
 @both_ways
 @pytest.mark.parametrize("statuses", [[429, 429, 503, 200], [503, 429, 429, 200]], ids=str)
 async def test_a_429_uses_up_no_resend(app_db, statuses, is_sync):
@@ -40,6 +41,7 @@ async def test_a_429_uses_up_no_resend(app_db, statuses, is_sync):
         assert (await charge.get(1)).succeeded
 
 
+@pytest.mark.slow
 async def test_an_operators_retry_renews_the_resends_too(app_db):
     app, charge = create_shop(app_db, [403, 403, 503, 200], has_keys=True, retries=1)
     async with app:
@@ -67,6 +69,7 @@ async def test_a_code_of_the_application_is_never_taken_for_landeds_own(app_db):
     assert incident["error"]["text"] == "refused: deferred"
 
 
+@pytest.mark.slow
 @both_ways
 async def test_marking_as_failed_closes_the_incident_while_the_retries_continue(app_db, is_sync):
     app, charge = create_shop(app_db, [504, 429, 200], is_sync=is_sync)

@@ -170,6 +170,7 @@ async def test_a_click_probes_once_and_then_finishes_the_whole_incident(
         assert {one for one in actions if "incident." in one} == {"incident.try-now"}
 
 
+@pytest.mark.slow
 async def test_each_request_lets_one_retry_pass_the_circuit_breaker(app_db, capsys):
     shop = Outage(app_db, capsys)
     shop.responses = refuse

@@ -134,6 +134,7 @@ async def run_case(app_db, url, driver, behave, *, earlier_runs):
     return notes, state, error and error[:60], seen
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("driver", ["asyncpg", "psycopg"])
 @pytest.mark.parametrize("case", CASES)
 async def test_earlier_runs_do_not_change_what_a_function_commits(app_db, driver, case):

@@ -52,7 +52,7 @@ class Service(SampleApp):
             await self.retry()
 
 
-@pytest.mark.slow_after_first
+@pytest.mark.slow
 @on_sqlite
 @pytest.mark.parametrize("options", [{}, {"backoff": 0}])
 async def test_a_failing_task_runs_at_most_25_times_in_its_three_days(app_db, options):

@@ -17,7 +17,7 @@ from tests.support.sample_app import SampleApp
 HOUR, DAY = timedelta(hours=1), timedelta(days=1)
 
 
-@pytest.mark.slow_after_first
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("kind", "options", "outage", "has_run"),
     [

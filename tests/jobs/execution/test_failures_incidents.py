@@ -82,7 +82,7 @@ async def test_a_snooze_an_hour_after_the_last_failure_restores_the_default_retr
         assert (app.numbers[-1], await app.observe()) == (1, WAITING)
 
 
-@pytest.mark.slow_after_first
+@pytest.mark.slow
 async def test_a_recovered_job_outlasts_another_short_outage_without_an_incident(app_db):
     async with Poller(app_db) as app:
         await app.run(1, every=MINUTE, error=ConnectionError())
@@ -139,7 +139,7 @@ async def test_a_job_that_always_fails_after_its_timeout_is_eventually_parked(ap
         assert (await export.get(1)).state == "parked"
 
 
-@pytest.mark.slow_after_first
+@pytest.mark.slow
 @pytest.mark.parametrize(("app_db", "driver"), ASYNC_DRIVERS, indirect=["app_db"])
 async def test_a_job_that_gets_no_connection_has_an_incident_until_it_has_run(app_db, driver):
     app = SampleApp(app_db, driver)

@@ -31,6 +31,7 @@ async def lose_workers(fleet: Fleet, count: int) -> None:
         await asyncio.sleep(15)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["atomic", "def"])
 def test_the_third_lost_worker_opens_an_incident_that_a_success_closes(simulate, kind, caplog):
     async def scenario(fleet: Fleet) -> None:
@@ -55,6 +56,7 @@ def test_the_third_lost_worker_opens_an_incident_that_a_success_closes(simulate,
     simulate(scenario)
 
 
+@pytest.mark.slow
 def test_two_suspects_give_one_incident(simulate):
     async def scenario(fleet: Fleet) -> None:
         for key in (1, 2):
@@ -68,6 +70,7 @@ def test_two_suspects_give_one_incident(simulate):
     simulate(scenario, retries=0)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["atomic", "def"])
 def test_no_incident_names_a_task_that_only_waited_for_a_slot(simulate, kind):
     async def scenario(fleet: Fleet) -> None:
@@ -84,6 +87,7 @@ def test_no_incident_names_a_task_that_only_waited_for_a_slot(simulate, kind):
     simulate(scenario)
 
 
+@pytest.mark.slow
 def test_a_task_without_retries_gets_only_the_incident_that_stops_it(simulate):
     async def scenario(fleet: Fleet) -> None:
         fleet.enqueue("limited", 1, seconds=20)
@@ -97,6 +101,7 @@ def test_a_task_without_retries_gets_only_the_incident_that_stops_it(simulate):
     simulate(scenario, retries=0)
 
 
+@pytest.mark.slow
 def test_a_task_that_then_keeps_failing_gets_the_usual_incident(simulate):
     async def scenario(fleet: Fleet) -> None:
         fleet.enqueue("async def", 1, seconds=20)
@@ -109,6 +114,7 @@ def test_a_task_that_then_keeps_failing_gets_the_usual_incident(simulate):
     simulate(scenario, timeout=2, backoff=0)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["limited", "def"])
 def test_a_lost_worker_uses_up_no_retry(simulate, kind):
     async def scenario(fleet: Fleet) -> None:
@@ -126,6 +132,7 @@ def test_a_lost_worker_uses_up_no_retry(simulate, kind):
     simulate(scenario, retries=1, backoff=0)
 
 
+@pytest.mark.slow
 def test_a_task_is_parked_after_as_many_lost_workers_as_it_has_attempts(simulate):
     async def scenario(fleet: Fleet) -> None:
         fleet.enqueue("limited", 1, seconds=20)

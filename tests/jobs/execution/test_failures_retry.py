@@ -107,6 +107,7 @@ def test_a_job_runs_again_at_the_time_that_it_has_named(app_db, after, seconds):
     assert (calls[1] - calls[0]).total_seconds() == pytest.approx(seconds, abs=0.5)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("form", ["from", "within except", "from None"])
 async def test_retry_counts_as_a_failure_and_the_incident_names_its_cause(app_db, form, caplog):
     app, numbers = SampleApp(app_db), []
@@ -265,6 +266,7 @@ async def test_retry_under_run_saves_nothing_and_names_the_alternative(app_db, w
     assert app.notes() == ["created"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_effect", [False, True])
 async def test_only_the_attempt_after_which_landed_stops_is_the_last(app_db, is_effect):
     app, attempts = SampleApp(app_db), []
@@ -284,7 +286,7 @@ async def test_only_the_attempt_after_which_landed_stops_is_the_last(app_db, is_
 
 
 @on_sqlite
-@pytest.mark.slow_after_first
+@pytest.mark.slow
 def test_with_default_retries_the_last_attempt_comes_after_three_days(app_db):
     app, attempts = SampleApp(app_db), []
 

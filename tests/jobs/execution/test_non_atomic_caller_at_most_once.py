@@ -63,6 +63,7 @@ class Service:
             self.registered.later(db, *arguments)
 
 
+@pytest.mark.slow
 @EACH_INTERRUPTION
 @pytest.mark.parametrize("retries", [0, 1])
 def test_an_interrupted_job_starts_again_only_with_retries_or_an_operator(
@@ -87,6 +88,7 @@ def test_an_interrupted_job_starts_again_only_with_retries_or_an_operator(
     simulate(scenario)
 
 
+@pytest.mark.slow
 @EACH_INTERRUPTION
 def test_an_interrupted_job_with_retry_on_waits_for_an_operator(simulate, interruption):
     def register(landed: Landed, work: Any) -> Any:
@@ -126,6 +128,7 @@ def test_an_outage_repeats_a_job_whose_retry_on_names_the_error(simulate, retry_
     simulate(scenario)
 
 
+@pytest.mark.slow
 @EACH_INTERRUPTION
 def test_one_interrupted_run_is_one_failure(simulate, interruption):
     def register(landed: Landed, work: Any) -> Any:
@@ -160,6 +163,7 @@ def register_done(landed: Landed, work: Any) -> Any:
     return pay
 
 
+@pytest.mark.slow
 @EACH_INTERRUPTION
 @pytest.mark.parametrize("register", [register_handler, register_done])
 def test_an_interrupted_handler_or_done_function_waits_and_names_what_it_holds_up(

@@ -37,6 +37,7 @@ async def enqueue(app: SampleApp, task: Any, *arguments: object) -> None:
     await asyncio.to_thread(commit)
 
 
+@pytest.mark.slow
 @EACH_WAY
 async def test_only_named_errors_start_a_job_a_handler_or_a_done_function_again(app_db, way):
     app = SampleApp(app_db, None if way == "sync" else way)
@@ -71,6 +72,7 @@ async def test_only_named_errors_start_a_job_a_handler_or_a_done_function_again(
     assert starts == {(kind, case): count for kind in kinds for case, (_, count) in ERRORS.items()}
 
 
+@pytest.mark.slow_after_first
 @on_sqlite
 @pytest.mark.parametrize(("retry_on", "starts"), [(ConnectionError, 1), (TimeoutError, 2)])
 async def test_a_timeout_is_retried_only_if_it_is_named(app_db, retry_on, starts):

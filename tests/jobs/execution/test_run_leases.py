@@ -13,6 +13,7 @@ pytestmark = pytest.mark.slow_after_first
 EACH_KIND = pytest.mark.parametrize("kind", ["def", "async def"])
 
 
+@pytest.mark.slow
 @EACH_KIND
 def test_a_long_task_runs_once_with_the_defaults(simulate, kind):
     async def scenario(fleet: Fleet) -> None:
@@ -29,6 +30,7 @@ def test_a_long_task_runs_once_with_the_defaults(simulate, kind):
     simulate(scenario)
 
 
+@pytest.mark.slow
 @EACH_KIND
 def test_the_task_of_a_killed_worker_starts_again_after_a_minute(simulate, kind):
     async def scenario(fleet: Fleet) -> None:
@@ -45,6 +47,7 @@ def test_the_task_of_a_killed_worker_starts_again_after_a_minute(simulate, kind)
     simulate(scenario)
 
 
+@pytest.mark.slow
 def test_watching_a_dead_workers_task_does_not_delay_a_shutdown(simulate):
     async def scenario(fleet: Fleet) -> None:
         first = await fleet.start()
@@ -70,6 +73,7 @@ def test_an_overdue_async_function_is_cancelled_and_retried(simulate, kind):
     simulate(scenario, timeout=10, retries=1)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("end", ["return", "exception", "kill"])
 def test_an_overdue_thread_frees_its_slot_and_has_an_incident_until_it_ends(simulate, end):
     async def scenario(fleet: Fleet) -> None:
@@ -93,6 +97,7 @@ def test_an_overdue_thread_frees_its_slot_and_has_an_incident_until_it_ends(simu
     simulate(scenario, timeout=20)
 
 
+@pytest.mark.slow
 def test_an_overdue_thread_still_counts_against_the_concurrency_of_its_function(simulate):
     async def scenario(fleet: Fleet) -> None:
         await fleet.start()
@@ -161,6 +166,7 @@ def test_a_task_that_was_claimed_behind_a_long_one_is_left_to_another_worker(sim
     simulate(scenario)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("simulate", ["postgres"], indirect=True)
 def test_a_task_that_was_claimed_behind_a_long_atomic_one_is_left_to_another_worker(simulate):
     async def scenario(fleet: Fleet) -> None:
@@ -192,6 +198,7 @@ def test_a_quick_job_gets_the_next_free_slot_although_its_line_was_released(simu
     simulate(scenario)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("fails", [False, True])
 def test_after_a_takeover_a_late_return_counts_and_a_late_failure_starts_nothing(simulate, fails):
     async def scenario(fleet: Fleet) -> None:
@@ -209,6 +216,7 @@ def test_after_a_takeover_a_late_return_counts_and_a_late_failure_starts_nothing
     simulate(scenario)
 
 
+@pytest.mark.slow
 def test_an_effect_whose_thread_returns_after_its_timeout_is_confirmed(simulate):
     async def scenario(fleet: Fleet) -> None:
         await fleet.start()

@@ -104,6 +104,7 @@ def test_folding_an_undecodable_event_raises(value: bytes) -> None:
         _fold([Batch(1, SERVICE, None, 0, (event,))])
 
 
+@pytest.mark.slow
 @given(st.lists(st.integers(0, 300_000), min_size=1, max_size=30), st.data())
 def test_projecting_events_in_two_steps_gives_the_same_state_as_in_one(
     stamps: list[int], data: st.DataObject

@@ -2,10 +2,13 @@
 
 import asyncio
 
+import pytest
+
 from landed.ops.monitoring.metrics import render
 from tests.ops.flow_shop import FlowShop
 
 
+@pytest.mark.slow
 async def test_the_gauges_count_running_and_stalled_flows_by_function(app_db):
     async with FlowShop(app_db) as app:
         app.broken = {1}

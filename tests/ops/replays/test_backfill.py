@@ -190,6 +190,7 @@ async def test_gaps_are_reported_against_a_manifest_and_otherwise_as_not_measure
 # --- Replays
 
 
+@pytest.mark.slow
 @sync_and_async
 async def test_a_replay_uses_the_fixed_handler_and_repeats_no_effect(shop: ReplayShop):
     replay = ("replay", "stripe", *SINCE, "--type", "paid", "--handler", "paid")

@@ -81,6 +81,7 @@ class DryRunShop(SampleApp):
         return [*self.db.rows(task_rows.select().order_by("task_id")), self.db.count(effects)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("app_db", "driver"),
     [

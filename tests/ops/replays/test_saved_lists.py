@@ -28,6 +28,7 @@ def save(shop, document, encoding="utf-8"):
     return str(path)
 
 
+@pytest.mark.slow_after_first
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
 @pytest.mark.parametrize(
     "document",

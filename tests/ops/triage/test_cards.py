@@ -142,6 +142,7 @@ class Dispute:
     reason: str
 
 
+@pytest.mark.slow_after_first
 @on_sqlite
 @pytest.mark.parametrize("owner", ["team-billing", None])
 @pytest.mark.parametrize("count", [1, 2])

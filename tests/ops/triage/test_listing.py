@@ -85,6 +85,7 @@ def parked_again(conn: Connection, db: AppDb) -> None:
     )
 
 
+@pytest.mark.slow
 @on_sqlite
 async def test_cli_commands_escape_control_characters_when_printing_stored_data(
     app_db, capsys

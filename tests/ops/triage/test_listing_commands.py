@@ -43,6 +43,7 @@ def shop(app_db, monkeypatch):
     return shop
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "view", ["list", pytest.param("show evt_cart.expired", marks=pytest.mark.slow)]
 )
@@ -58,6 +59,7 @@ async def test_a_command_spares_the_incident_whose_id_is_its_subject(shop, capsy
         assert await shop.find_subjects() == ["in_1"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("field", ["id", "payload_id"])
 async def test_an_id_is_no_subject_even_after_its_incident_has_closed(shop, field):
     async with shop:

@@ -91,6 +91,7 @@ async def test_a_broken_handler_pages_once_for_all_its_event_types(app_db):
     assert [(page["function"], page["count"]) for page in pages] == [("stripe.changed", 2)]
 
 
+@pytest.mark.slow
 async def test_a_failed_retry_pages_like_a_new_incident_and_retention_spares_its_group(app_db):
     app, pages = SampleApp(app_db), []
     app.landed.on_incident(pages.append)

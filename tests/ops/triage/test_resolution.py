@@ -295,6 +295,7 @@ def test_work_in_any_stuck_state_is_listed_as_an_incident_with_actions_that_reso
     assert all(one.get("progress") for one in app_db.incidents())
 
 
+@pytest.mark.slow_after_first
 @pytest.mark.parametrize("state", ["effect rejected", "outbox parked"])
 @pytest.mark.parametrize("change", [{}, {"subject_kind": "added_later"}])
 def test_an_incident_of_a_newer_kind_is_listed_without_actions(

@@ -81,6 +81,7 @@ async def test_a_retry_is_rejected_if_a_member_was_uncommitted_when_the_card_was
         assert (await bank.resolve(seen, "retry", shown=2), bank.charged()) == (409, [])
 
 
+@pytest.mark.slow
 @on_sqlite
 async def test_a_printed_command_leaves_out_a_later_member(app_db, capsys, monkeypatch):
     bank = Bank(app_db)

@@ -4,6 +4,8 @@ import os
 import sys
 from pathlib import Path
 
+import pytest
+
 from tests.support import forked
 from tests.support.pages import Page
 
@@ -41,6 +43,7 @@ def write_shop():
     Path("shop.py").write_text("\n\n".join(blocks))
 
 
+@pytest.mark.slow
 def test_the_service_passes_its_tests():
     write_shop()
     page = Page("docs/one-page.md")
@@ -73,6 +76,7 @@ with TestClient(shop.app, base_url="http://localhost", cookies={"landed_dev_toke
 """
 
 
+@pytest.mark.slow
 def test_the_first_steps_in_development_mode_succeed_in_either_order():
     write_shop()
     environ = {name: value for name, value in os.environ.items() if "STRIPE" not in name}

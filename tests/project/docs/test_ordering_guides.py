@@ -74,6 +74,7 @@ async def test_the_ordered_effects_example_retries_the_first_effect_before_sendi
     assert [json.loads(one.content)["plan"] for one in sent] == ["pro", "pro", "free"]
 
 
+@pytest.mark.slow
 async def test_the_ordered_effects_example_with_a_fence_sends_increasing_fence_headers(shop):
     page = Page("docs/guides/ordering.md", **shop.names)
     await page.run("fence=Fence()", Api=Api)

@@ -90,6 +90,7 @@ def test_the_examples_of_other_senders_verify_and_identify_events(shop, caplog):
     assert (first.subject, second.subject, first.id == second.id) == ("P1", "P1", False)
 
 
+@pytest.mark.slow_after_first
 @pytest.mark.parametrize(
     ("name", "encode", "expected"),
     [

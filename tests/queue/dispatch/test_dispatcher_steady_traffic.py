@@ -64,6 +64,7 @@ def traffic(monkeypatch: pytest.MonkeyPatch) -> Traffic:
 # --- Claims, in virtual time
 
 
+@pytest.mark.slow
 @with_notifications
 @pytest.mark.parametrize("kind", ["atomic", "async def"])
 def test_a_job_takes_one_claim_and_a_worker_that_gets_none_rests(simulate, traffic, kind):

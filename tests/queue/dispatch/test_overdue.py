@@ -53,6 +53,7 @@ def test_a_task_that_hangs_once_succeeds_in_the_same_worker(simulate):
     simulate(scenario, timeout=2)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("end", ["success", "failure"])
 def test_a_task_with_two_overdue_threads_waits_until_one_ends(simulate, end):
     async def scenario(fleet: Fleet) -> None:
@@ -91,6 +92,7 @@ def test_successes_of_its_function_earn_a_waiting_task_one_more_thread(
     simulate(scenario, timeout=2, backoff=1)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("kind", "is_computing", "pool_size", "threads"),
     [
@@ -131,6 +133,7 @@ def test_a_function_stops_at_its_limit_of_threads_and_others_continue(
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["limited", "retried effect"])
 def test_work_resumes_in_the_same_worker_after_an_outage_whose_calls_never_end(simulate, kind):
     async def scenario(fleet: Fleet) -> None:
@@ -186,6 +189,7 @@ def test_calls_that_end_soon_after_their_timeout_delay_a_healthy_task_little(sim
     simulate(scenario, timeout=2)
 
 
+@pytest.mark.slow
 def test_a_hang_of_three_minutes_opens_no_incident_with_the_default_timeout(simulate):
     async def scenario(fleet: Fleet) -> None:
         await fleet.start()
@@ -251,6 +255,7 @@ def test_tenants_whose_calls_hang_stall_only_themselves(simulate, kind, backlog)
     )
 
 
+@pytest.mark.slow
 def test_held_back_effects_open_an_incident_and_are_sent_after_a_restart(simulate, caplog):
     async def scenario(fleet: Fleet) -> None:
         fleet.computing.update(range(8))
@@ -289,6 +294,7 @@ def test_a_tenant_that_holds_half_of_the_pool_stalls_only_itself(simulate):
     simulate(scenario, timeout=2, tenants=TENANTS)
 
 
+@pytest.mark.slow
 def test_the_hanging_effects_of_one_tenant_do_not_open_the_circuit_breaker(simulate):
     async def scenario(fleet: Fleet) -> None:
         with activate("hanging"):
@@ -303,6 +309,7 @@ def test_the_hanging_effects_of_one_tenant_do_not_open_the_circuit_breaker(simul
     simulate(scenario, tenants=TENANTS)
 
 
+@pytest.mark.slow
 def test_work_that_another_worker_runs_opens_no_incident(simulate):
     async def scenario(fleet: Fleet) -> None:
         for key in range(8):
@@ -319,6 +326,7 @@ def test_work_that_another_worker_runs_opens_no_incident(simulate):
     simulate(scenario, timeout=2, backoff=600, pool_size=16)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_embedded", [False, True])
 def test_liveness_fails_only_in_a_separate_worker_that_has_run_nothing(simulate, is_embedded):
     async def scenario(fleet: Fleet) -> None:
@@ -338,6 +346,7 @@ def test_liveness_fails_only_in_a_separate_worker_that_has_run_nothing(simulate,
     simulate(scenario, timeout=2)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("lifetime_s", "state"), [(70, "parked"), (20, "pending")])
 def test_retries_end_if_only_restarts_stop_the_threads_of_a_task(simulate, lifetime_s, state):
     async def scenario(fleet: Fleet) -> None:

@@ -61,6 +61,7 @@ async def assert_contained(app: SampleApp, hang: Hang, caplog, is_done, is_held=
         await running
 
 
+@pytest.mark.slow
 async def test_a_hanging_projection_is_contained(app_db, hang, caplog, monkeypatch):
     monkeypatch.setattr(projector, "TIMEOUT_S", 1)
     async with Release(app_db) as release:

@@ -13,6 +13,7 @@ from tests.support.virtual_time import Fleet, Process
 pytestmark = pytest.mark.slow_after_first
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("call_s", "is_stuck"), [(70, False), (90, True)])
 def test_a_sink_is_stuck_only_if_one_call_is_a_minute_overdue(simulate, call_s, is_stuck):
     class SlowSink:

@@ -59,6 +59,7 @@ def test_a_shutdown_waits_for_work_that_ends_within_its_grace_period(
     simulate(scenario)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("kind", "seconds", "worker", "waits_s"),
     [
@@ -89,6 +90,7 @@ def test_a_task_that_is_cut_off_is_logged_and_runs_again_without_losing_an_attem
     simulate(scenario, retries=1)
 
 
+@pytest.mark.slow
 def test_a_thread_that_outlives_its_worker_keeps_its_task_until_it_ends(simulate):
     async def scenario(fleet: Fleet) -> None:
         process = await fleet.start(grace=1)
@@ -104,6 +106,7 @@ def test_a_thread_that_outlives_its_worker_keeps_its_task_until_it_ends(simulate
     simulate(scenario, retries=1)
 
 
+@pytest.mark.slow
 def test_a_thread_that_returns_while_the_shutdown_waits_for_other_work_is_done(simulate):
     async def scenario(fleet: Fleet) -> None:
         process = await fleet.start()
@@ -118,6 +121,7 @@ def test_a_thread_that_returns_while_the_shutdown_waits_for_other_work_is_done(s
     simulate(scenario, timeout=10)
 
 
+@pytest.mark.slow
 def test_an_effect_that_is_cut_off_stays_unknown_and_its_incident_names_the_shutdown(
     simulate, caplog
 ):
@@ -137,6 +141,7 @@ def test_an_effect_that_is_cut_off_stays_unknown_and_its_incident_names_the_shut
     simulate(scenario)
 
 
+@pytest.mark.slow
 @on_sqlite
 def test_a_task_that_ten_shutdowns_cut_off_has_an_incident_until_it_returns(simulate):
     async def scenario(fleet: Fleet) -> None:

@@ -15,6 +15,7 @@ from tests.support.sample_app import SampleApp, until
 __all__ = ["cli"]
 
 
+@pytest.mark.slow
 @on_postgres
 @pytest.mark.parametrize("is_renewed", [False, True])
 async def test_a_claimed_job_that_waits_for_a_slot_is_not_running(app_db, cli, is_renewed):

@@ -11,6 +11,7 @@ DATABASES = ["sqlite"]
 ID = UUID("6f1c1b0e-8d5a-4a53-9d0b-3c1f1e2a7b4c")
 
 
+@pytest.mark.slow_after_first
 @pytest.mark.parametrize(
     ("annotation", "forms", "received"),
     [

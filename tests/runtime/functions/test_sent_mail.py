@@ -37,6 +37,7 @@ async def list_texts(app: SampleApp) -> list[str]:
     return [incident["description"] for incident in await app.incidents()]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["job", "handler", "done"])
 @pytest.mark.parametrize("atomic", [True, False])
 async def test_a_run_that_fails_after_its_mail_waits_for_an_operator(app_db, kind, atomic):
@@ -67,6 +68,7 @@ async def test_a_run_that_fails_after_its_mail_waits_for_an_operator(app_db, kin
         assert (server.accepted, await app.incidents()) == (["ann", "ann"], [])
 
 
+@pytest.mark.slow_after_first
 @on_sqlite
 @pytest.mark.parametrize(
     ("recipients", "error", "options", "is_repeated"),
@@ -101,6 +103,7 @@ async def test_only_a_mail_that_may_be_accepted_stops_the_default_retries(
         assert (len(runs) > 1, len(await app.incidents())) == (is_repeated, not is_repeated)
 
 
+@pytest.mark.slow_after_first
 @on_sqlite
 @pytest.mark.parametrize("has_thread", [False, True])
 async def test_the_mails_of_logging_and_of_hooks_do_not_count(app_db, has_thread):
@@ -158,6 +161,7 @@ async def awaited_after_its_end(send, *to):
     await future
 
 
+@pytest.mark.slow_after_first
 @on_sqlite
 @pytest.mark.parametrize("atomic", [True, False])
 @pytest.mark.parametrize(
@@ -182,6 +186,7 @@ async def test_the_mail_of_a_thread_counts_for_its_own_async_job(app_db, atomic,
         assert (server.accepted, runs.count("") > 1) == (["ann"], True)
 
 
+@pytest.mark.slow_after_first
 @on_sqlite
 @pytest.mark.parametrize("way", ["own pool", "shared pool", "thread", "forgotten"])
 async def test_the_mail_of_a_thread_counts_for_the_job_that_starts_it_or_waits_for_it(
@@ -282,6 +287,7 @@ async def test_an_effects_mail_about_its_failed_write_does_not_end_its_retries(a
         assert (statuses, await app.incidents()) == ([], [])
 
 
+@pytest.mark.slow_after_first
 @on_sqlite
 @pytest.mark.parametrize("kind", ["job", "effect"])
 @pytest.mark.parametrize("in_thread", [asyncio.to_thread, in_executor])
@@ -483,6 +489,7 @@ async def test_the_testing_tools_do_not_repeat_a_mail(app_db, tool):
     assert server.accepted == ["ann"]
 
 
+@pytest.mark.slow_after_first
 @on_sqlite
 @pytest.mark.parametrize(
     ("recipients", "on_unknown", "accepted", "outcomes"),
@@ -526,6 +533,7 @@ async def test_an_error_about_an_effects_last_mail_proves_nothing_about_earlier_
         assert kinds == ([] if outcomes else ["error_after_mail"])
 
 
+@pytest.mark.slow_after_first
 @on_sqlite
 @pytest.mark.parametrize("status", [429, 200])
 @pytest.mark.parametrize("options", [{}, {"retries": 5}, {"on_unknown": "retry"}])

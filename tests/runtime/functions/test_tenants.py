@@ -202,6 +202,7 @@ async def test_deduplication_stays_per_tenant_after_retention_has_deleted_the_wo
     assert Counter(app.ran) == {(tenant, key): 1 for tenant in PAIR for key in (7, "evt_1")}
 
 
+@pytest.mark.slow
 @on_sqlite
 async def test_an_event_with_a_missing_or_malformed_tenant_id_is_quarantined(app, cli):
     app.source(lambda event: event.object["tenant"])
@@ -255,6 +256,7 @@ async def test_jobs_and_effects_are_parked_without_running_if_their_tenant_canno
     assert (states, release.ran, release.requests) == (("parked", "parked"), [], [])
 
 
+@pytest.mark.slow
 @on_sqlite
 async def test_an_effect_is_unknown_if_its_tenant_cannot_be_activated_for_the_awaitable_that_it_returned(
     app,
@@ -289,6 +291,7 @@ async def test_resolving_an_incident_by_a_key_that_several_tenants_share_require
     assert (await cli("erase", "order/7"))["effects"] == 2
 
 
+@pytest.mark.slow
 @on_sqlite
 async def test_resolving_a_grouped_incident_by_an_event_id_that_two_tenants_share_is_rejected(
     app, cli

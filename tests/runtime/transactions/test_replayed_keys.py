@@ -20,6 +20,7 @@ async def replay(shop, *options):
     await shop.work()
 
 
+@pytest.mark.slow
 async def test_a_new_key_is_held_until_the_operator_allows_it(shop):
     async with shop:
         await shop.handle(1)
@@ -40,6 +41,7 @@ async def test_a_new_key_is_held_until_the_operator_allows_it(shop):
         assert (shop.charged(), await shop.incidents()) == (["1", "new-1"], [])
 
 
+@pytest.mark.slow_after_first
 @on_sqlite
 @pytest.mark.parametrize("is_atomic", [True, False])
 @pytest.mark.parametrize("is_many", [False, True])

@@ -84,6 +84,7 @@ def replace_row(db, model, later, *, in_savepoint=False):
     return created
 
 
+@pytest.mark.slow_after_first
 @on_sqlite
 @pytest.mark.parametrize("driver", [None, "sqlite+aiosqlite"])
 @pytest.mark.parametrize("call", ["effect", "job", "many"])

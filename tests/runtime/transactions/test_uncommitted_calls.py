@@ -82,6 +82,7 @@ async def test_the_application_may_end_the_transaction_on_the_sessions_connectio
         assert (len(app.done), await app.list_stored()) == (2 * (end == "commit"), [])
 
 
+@pytest.mark.slow
 async def test_each_line_gets_one_incident_whose_calls_an_operator_can_enqueue(app_db):
     async with UncommittedShop(app_db, keys=[KEY]) as app:
         for order in "secret-1", "secret-2":
@@ -172,6 +173,7 @@ async def test_a_call_keeps_its_time_and_one_that_later_rejects_stays(app_db):
         assert (await app.incidents(), app.done) == ([], [])
 
 
+@pytest.mark.slow
 @on_sqlite
 async def test_a_session_that_is_never_closed_holds_its_calls(app_db):
     async with UncommittedShop(app_db) as app:

@@ -27,6 +27,7 @@ def check_costs(request, database, load, is_selected):
     return cells
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("database", "load"), [("sqlite", "due"), ("postgres", "one-key")])
 def test_frequent_operations_do_not_read_a_backlog(request, database, load):
     check_costs(request, database, load, FREQUENT.fullmatch)

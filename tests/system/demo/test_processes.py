@@ -10,6 +10,7 @@ import pytest
 from demo.processes import Child
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(sys.platform == "win32", reason="only POSIX has zombie processes")
 def test_stopping_a_child_that_was_just_killed_logs_no_warning(
     tmp_path: Path, caplog: pytest.LogCaptureFixture

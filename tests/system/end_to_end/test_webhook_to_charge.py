@@ -153,6 +153,7 @@ async def test_a_charge_whose_request_was_dropped_is_resent_with_the_same_idempo
         assert bank.requests[0] == bank.requests[1], "the same key and the same bytes"
 
 
+@pytest.mark.slow
 async def test_a_redelivered_webhook_is_a_duplicate_within_max_event_age_and_gets_400_beyond_it(
     app_db: AppDb, bank: FaultyApi, bus: Path, monkeypatch: pytest.MonkeyPatch
 ):
@@ -179,6 +180,7 @@ async def test_a_redelivered_webhook_is_a_duplicate_within_max_event_age_and_get
         assert published["replay_floor_us"] > datetime.fromisoformat(old).timestamp() * 1e6
 
 
+@pytest.mark.slow
 async def test_an_event_redelivered_after_max_event_age_is_rejected_and_not_charged(
     app_db: AppDb, bank: FaultyApi, bus: Path, monkeypatch: pytest.MonkeyPatch
 ):

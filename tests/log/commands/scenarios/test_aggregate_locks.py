@@ -61,6 +61,7 @@ async def test_a_command_waiting_for_an_aggregate_lock_returns_unavailable_at_it
         expect_done(await a.deposit(X, 1, key("K1")))
 
 
+@pytest.mark.slow
 async def test_an_aggregate_lock_is_released_if_its_waiter_is_cancelled_just_as_it_is_granted():
     locks, key_of_x = AggregateLocks(), account_key(X)
     held = await locks.acquire([key_of_x], timeout_s=1.0)
