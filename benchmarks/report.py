@@ -24,7 +24,7 @@ SUMMARY = (
 
 In each, both sides have the same number of processes.
 """
-SUMMARY_HEADINGS = ("Work", "Compared with", "Rate", "CPU time")
+SUMMARY_HEADINGS = ("Work", "Compared with", "Throughput", "CPU time")
 CONTROL = "Landed itself (control)"
 """A second, equal deployment. Its true ratio is 1, so it shows the error of the measurement."""
 CONTROL_RANGE = (0.9, 1.1)

@@ -2,14 +2,14 @@
 
 Send this twice. ``landed dev`` fakes Stripe, so you need no account.
 
-    curl -X POST 'localhost:8000/orders?card=pm_card_visa' -H 'Idempotency-Key: first'
+    curl -X POST 'localhost:8000/orders?card=pm_card_visa' -H 'Idempotency-Key: 8e03978e-40d5-43e8-bc93-6894a57f9324'
     curl localhost:8000/orders
 """
 
 from typing import Annotated
 
 from fastapi import FastAPI
-from sqlalchemy import create_engine, select
+from sqlalchemy import create_engine
 from sqlalchemy.event import listen
 from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column, sessionmaker
 
@@ -17,22 +17,13 @@ from landed import Key, Landed, Result
 from landed.fastapi import install
 from landed.providers import Stripe
 
-CARD_PAYMENT = {
-    "currency": "usd",
-    "confirm": "true",
-    # With these two, a successful response means that the card was charged.
-    "allowed_payment_method_types[]": "card",
-    "error_on_requires_action": "true",
-}
-VERSION = {"Stripe-Version": "2026-09-30.endive"}  # the parameters depend on it
-
 
 class Base(DeclarativeBase): ...
 
 
 class Order(Base):
     __tablename__ = "orders"
-    __table_args__ = {"sqlite_autoincrement": True}  # an id is a key, so SQLite must not reuse it
+    __table_args__ = {"sqlite_autoincrement": True}  # the id identifies the charge
     id: Mapped[int] = mapped_column(primary_key=True)
     state: Mapped[str] = mapped_column(default="new")
 
@@ -43,7 +34,7 @@ Base.metadata.create_all(engine)
 sessions = sessionmaker(engine)
 
 app = FastAPI()
-landed = Landed("shop", sessions, caller="anonymous")  # or a dependency that returns the user's id
+landed = Landed("shop", sessions, caller="anonymous")  # or a dependency that identifies the user
 install(landed, app)  # also runs a worker in this process
 
 
@@ -62,8 +53,16 @@ def create_order(db: Session, card: str) -> int:
 
 @landed.effect(Stripe.api(), key="{order}")  # a worker calls it after the commit
 def charge(api, order: int, card: str):
-    payment = {"amount": 4900, "payment_method": card, **CARD_PAYMENT}
-    return api.post("/v1/payment_intents", data=payment, headers=VERSION)
+    payment = {
+        "amount": 4900,
+        "currency": "usd",
+        "payment_method": card,
+        "confirm": "true",
+        "allowed_payment_method_types[]": "card",
+        "error_on_requires_action": "true",  # no 3-D Secure step
+    }
+    version = {"Stripe-Version": "2026-09-30.endive"}
+    return api.post("/v1/payment_intents", data=payment, headers=version)
 
 
 @charge.done
@@ -75,4 +74,4 @@ def record_payment(result: Result, db: Session) -> None:
 @app.get("/orders")
 def list_orders():
     with sessions() as db:
-        return [{"id": order.id, "state": order.state} for order in db.scalars(select(Order))]
+        return [{"id": order.id, "state": order.state} for order in db.query(Order)]

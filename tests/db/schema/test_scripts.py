@@ -222,8 +222,9 @@ def test_the_alembic_revision_in_the_schema_guide_creates_the_same_schema_as_the
     page = Page("docs/operations/database.md")
     revision = page.source("def upgrade")
     if databases.cluster is None:
-        role, revision = [], re.sub(r'.*"log".*\n|, role="shop"', "", revision)
+        role, revision = [], revision.replace(', role="shop"', "")
     else:
+        revision += revision.splitlines()[-1].replace(")", ', tables="log")')
         role = ["--role", databases.role()]
         revision = revision.replace('"shop"', repr(role[1]))
     url = databases.create()

@@ -1,6 +1,5 @@
 """The tests that the guides to testing show."""
 
-import asyncio
 import sys
 from contextlib import contextmanager
 from importlib.util import module_from_spec, spec_from_file_location
@@ -44,14 +43,10 @@ def test_the_harness_examples_pass_one_after_another_on_one_database(monkeypatch
     shop.engine.dispose()
 
 
-def test_the_example_of_a_faulty_api_passes():
-    engine = create_engine("sqlite:///shop.sqlite")
-    landed = Landed("shop", sessions := sessionmaker(engine))
+def test_the_example_of_a_faulty_api_passes(tmp_path):
     page = Page("docs/guides/crash-tests.md")
     page.run_sync("with FaultyApi()")
-    page["test_a_lost_response_charges_once"](landed, sessions)
-    asyncio.run(landed.close())
-    engine.dispose()
+    page["test_a_lost_response_charges_once"](tmp_path)
 
 
 @pytest.mark.slow
