@@ -84,8 +84,6 @@ def shoot_dashboard(page: Page, folder: Path) -> None:
             page.goto(shop.url + path)
             page.wait_for_selector(ready)
             save(page, name)
-            if name == "incidents":
-                save_part(page, "incident", "article")
 
 
 def shoot_unknown_requests(page: Page, folder: Path) -> None:
