@@ -366,7 +366,7 @@ async def test_posting_a_message_to_a_broker_inbox_over_http_gets_403(app_db):
         ("inbox", "kafka://h/t", {"id": "event_id"}, "the same id"),
         ("inbox", "nats://h/t", {"id": "{id}"}, "or key=None for any order"),
         ("inbox", "amqp://h/q", {"id": "{id}"}, "or key=None for any order"),
-        ("inbox", "kafka://h/t", {"key": "sku"}, 'Write key="{sku}"'),
+        ("inbox", "kafka://h/t", {"key": "sku"}, 'write key="{sku}"'),
         ("inbox", "kafka://h/t", {"options": {"enable_auto_commit": True}}, "Landed controls"),
         ("inbox", "nats://h/t", {"options": {"pasword": "x"}}, "not an option"),
         (
