@@ -72,7 +72,8 @@ async def unknown(http: httpx.AsyncClient) -> set[str]:
         # One kill can interrupt several mails, which then share an incident.
         for incident in (await http.get("/landed/api/incidents")).json()["incidents"]:
             response = await http.get(f"/landed/api/incidents/{incident['id']}/items")
-            items += response.raise_for_status().json()["items"]
+            # An incident about a single mail has no items, and names that mail itself.
+            items += response.raise_for_status().json()["items"] or [incident]
     except httpx.HTTPError:
         return set()
     return {item["subject"].removeprefix("order/") for item in items}
