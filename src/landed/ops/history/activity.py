@@ -334,13 +334,18 @@ class Activity:
         is_listed = tasks.c.kind.in_(_KIND_OF_TASK), tasks.c.function.in_(names)
         is_running = tasks.c.task_id.in_(self._running)
         no_turn = [tasks.c.function.concat("").not_in(self._flow_names)] if self._flow_names else []
+        most_queued = 2 * COUNT_MAX + len(self._running)
         queued = (
-            select(*tasks.c["task_id", "state", "last_error"])
-            .where(*is_listed, tasks.c.state == "queued")
-            .order_by(
-                *tasks.c["kind", "function"]
-            )  # the order of the index that serves all conditions
-            .limit(2 * COUNT_MAX + len(self._running))
+            self._select_newest(
+                _TASKS,
+                [one for one in self.functions if one.stored_kind not in (EFFECT, FLOW)],
+                ["queued"],
+                true(),
+                order=["task_id"],
+                per_group=most_queued,
+                also=["state", "last_error"],
+            )
+            .limit(most_queued)
             .subquery()
         )
         is_waiting = queued.c.last_error.is_(None), queued.c.task_id.not_in(self._running)
@@ -470,32 +475,54 @@ class Activity:
             stored_states = [name for name, state in states.items() if filter.has_state(state)]
             if not functions or not stored_states:
                 continue
-            groups, kind, name, state = self._groups(functions, stored_states)
-            if "kind" not in row.c:
-                leading_column = row.c.function
-                is_function = equals_keeping_order(self._conn, row.c.function, name)
-            else:
-                leading_column = row.c.kind
-                is_function = equals_keeping_order(self._conn, leading_column, kind) & (
-                    row.c.function == name
-                )
-            newest = (
-                select(*(row.c[column] for column in names))
-                .where(is_function, row.c.state == state, condition, filter.of_tenant(row.c.tenant))
-                .order_by(leading_column.desc(), *(row.c[column].desc() for column in names))
-                .limit(per_group)
-                .correlate(groups)
+            is_match = condition & filter.of_tenant(row.c.tenant)
+            merged = self._select_newest(
+                source, functions, stored_states, is_match, order=names, per_group=per_group
             )
-            if is_postgres(self._conn.dialect):
-                lateral = newest.lateral()
-                merged: Any = select(lateral).select_from(groups.join(lateral, true()))
-            else:  # SQLite has no LATERAL
-                is_chosen = source.id.in_(newest.with_only_columns(id))
-                merged = select(*(source.table.c[column] for column in names))
-                merged = merged.select_from(groups.join(source.table, is_chosen))
             order = [column.desc() for column in merged.selected_columns]
             for *at_us, row_id in self._conn.execute(merged.order_by(*order).limit(limit)):
                 yield _position(row_id, *at_us)
+
+    def _select_newest(
+        self,
+        source: _ListedTable,
+        functions: Sequence[Function],
+        states: Sequence[str],
+        condition: ColumnElement[bool],
+        *,
+        order: Sequence[str],
+        per_group: int,
+        also: Sequence[str] = (),
+    ) -> Select[*tuple[Any, ...]]:
+        """Select the columns ``order`` and ``also`` of the last rows of each function and state.
+
+        Each group is a search of its own, because PostgreSQL before 17 cannot both look up a list of
+        functions in the index and keep its order. ``condition`` refers to the table's ``_alias``.
+        """
+        row = _alias(source.table)
+        groups, kind, name, state = self._groups(functions, states)
+        if "kind" not in row.c:
+            leading_column = row.c.function
+            is_function = equals_keeping_order(self._conn, row.c.function, name)
+        else:
+            leading_column = row.c.kind
+            is_function = equals_keeping_order(self._conn, leading_column, kind) & (
+                row.c.function == name
+            )
+        newest = (
+            select(*row.c[*order, *also])
+            .where(is_function, row.c.state == state, condition)
+            .order_by(leading_column.desc(), *(row.c[column].desc() for column in order))
+            .limit(per_group)
+            .correlate(groups)
+        )
+        if is_postgres(self._conn.dialect):
+            lateral = newest.lateral()
+            return select(lateral).select_from(groups.join(lateral, true()))
+        # SQLite has no LATERAL.
+        is_chosen = source.id.in_(newest.with_only_columns(row.c[source.id.name]))
+        columns = source.table.c[*order, *also]
+        return select(*columns).select_from(groups.join(source.table, is_chosen))
 
     def _groups(self, functions: Sequence[Function], states: Sequence[str]) -> Sequence[Any]:
         """Return a table with a row for each function and state, then its kind, name and state."""
@@ -505,7 +532,7 @@ class Activity:
             for state in states
         ]
         if is_postgres(self._conn.dialect):
-            arrays = (cast(list(values), ARRAY(Text)) for values in zip(*rows, strict=True))
+            arrays = (cast([row[n] for row in rows], ARRAY(Text)) for n in range(3))
             table = func.unnest(*arrays).table_valued("kind", "name", "state").render_derived()
             return table, *table.c
         table = func.json_each(json.dumps(rows)).table_valued("value", name="groups")
