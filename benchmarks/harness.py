@@ -38,6 +38,7 @@ SRC = Path(landed.__file__).resolve().parents[1]
 # synchronous_commit are on.
 SETTINGS = {"shared_buffers": "128MB", "autovacuum_naptime": "1min", "max_connections": "300"}
 TIMEOUT_S = 120
+ROUNDS_GROWTH_MAX = 5
 WEBHOOK_SECRET = "whsec_" + "0123456789abcdef" * 2
 UNFINISHED = {
     "Landed": "SELECT FROM landed.landed_tasks",
@@ -95,19 +96,28 @@ class Bench:
         return importing_from(self.folder / commit / "src")
 
     def interleave[R](
-        self, sides: Mapping[str, Callable[[], R]], *, share: float = 1
+        self,
+        sides: Mapping[str, Callable[[], R]],
+        *,
+        share: float = 1,
+        is_noisy: Callable[[dict[str, list[R]]], bool] = lambda _: False,
     ) -> dict[str, list[R]]:
         """Run a slice of each side in each round, and return the results by side.
 
         A machine's speed drifts within seconds, so a slice should take less than half a second. The
         order is random, so that no side always follows another. ``share`` multiplies the rounds.
+        While the results are noisy, more follow, up to ``ROUNDS_GROWTH_MAX`` times as many.
         """
         rounds = math.ceil(share * self.rounds)
         self.progress(f"{rounds} rounds of {', '.join(sides)}")
         for run in sides.values():
             run()  # opens the connections, and prepares their statements
         results: dict[str, list[R]] = {name: [] for name in sides}
-        for _ in range(rounds):
+        for finished in range(rounds * (1 if self.is_quick else ROUNDS_GROWTH_MAX)):
+            if finished % rounds == 0 and finished:
+                if not is_noisy(results):
+                    break
+                self.progress(f"{rounds} more rounds, because of noise")
             for name in random.sample(list(sides), len(sides)):
                 results[name].append(sides[name]())
         return results

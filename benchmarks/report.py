@@ -71,6 +71,19 @@ class Row:
         """How many times better Landed is; below 1 if it is worse."""
         return median(self.ratios("value")) ** (1 if self.unit == "per s" else -1)
 
+    def find_disturbances(self) -> list[str]:
+        """Describe each figure of a control whose interval is not within ``CONTROL_RANGE``."""
+        lowest, highest = CONTROL_RANGE
+        signs = []
+        for name, figure in zip(Sample._fields, ("rate", "CPU"), strict=True):
+            interval = self.against == CONTROL and median_interval(self.ratios(name))
+            if interval and not lowest <= interval[0] <= interval[1] <= highest:
+                signs.append(
+                    f"{self.title}: the control's {figure} ratio is {interval[0]:.3f} to"
+                    f" {interval[1]:.3f}, which is not within {lowest} to {highest}."
+                )
+        return signs
+
     def cells(self) -> tuple[str, ...]:
         return (
             self.title,
@@ -109,16 +122,7 @@ class Results:
         signs = []
         if (share := self.conditions["other_cpu"]) > OTHER_CPU_MAX:
             signs.append(f"Other processes used up to {share:.0%} of the CPU.")
-        lowest, highest = CONTROL_RANGE
-        for row in self.rows:
-            for name, figure in zip(Sample._fields, ("rate", "CPU"), strict=True):
-                interval = row.against == CONTROL and median_interval(row.ratios(name))
-                if interval and not lowest <= interval[0] <= interval[1] <= highest:
-                    signs.append(
-                        f"{row.title}: the control's {figure} ratio is {interval[0]:.3f} to"
-                        f" {interval[1]:.3f}, which is not within {lowest} to {highest}."
-                    )
-        return signs
+        return signs + [sign for row in self.rows for sign in row.find_disturbances()]
 
     def find_obstacles(self) -> list[str]:
         """Describe each reason not to publish these results."""

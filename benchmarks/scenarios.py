@@ -12,7 +12,7 @@ from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping
 from functools import partial
 from statistics import median, quantiles
-from typing import Final
+from typing import Any, Final
 from uuid import uuid4
 
 from benchmarks import services
@@ -58,7 +58,14 @@ def compare[R](
 ) -> dict[str, list[R]]:
     """Measure each side, which is a function that runs tasks, and their number in a slice."""
     slices = {name: partial(run, count) for name, (run, count) in sides.items()}
-    return bench.interleave(slices, share=share)
+    return bench.interleave(slices, share=share, is_noisy=is_control_noisy)
+
+
+def is_control_noisy(samples: Mapping[str, list[Any]]) -> bool:
+    """Return whether a control's interval would keep these samples from being published."""
+    return CONTROL in samples and bool(
+        Row("", samples["Landed"], CONTROL, samples[CONTROL]).find_disturbances()
+    )
 
 
 def build_rows(title: str, samples: Mapping[str, list[Sample]]) -> Iterator[Row]:

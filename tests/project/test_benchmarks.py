@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import random
+from itertools import chain, repeat
 
 import pytest
 from benchmarks.fast_paths import FAST_PATHS
-from benchmarks.harness import SRC
+from benchmarks.harness import SRC, Bench
 from benchmarks.report import (
     CONTROL,
     GENERATED,
@@ -17,6 +18,7 @@ from benchmarks.report import (
     Sample,
     median_interval,
 )
+from benchmarks.scenarios import compare
 
 
 def test_the_benchmark_readmes_table_and_chart_match_the_published_results() -> None:
@@ -72,6 +74,14 @@ def test_only_an_undisturbed_run_can_be_published(rates, cpu_ms, other_cpu, reas
     conditions = Results.load(PUBLISHED).conditions | {"other_cpu": other_cpu}
     results = Results(conditions, [Row("Jobs", own, CONTROL, [Sample(1, 1)] * len(own))])
     assert [reason in obstacle for obstacle in results.find_obstacles()] == [True] * bool(reason)
+
+
+@pytest.mark.parametrize(("slow_slices", "rounds"), [(0, 20), (10, 40), (1_000, 100)])
+def test_a_noisy_control_gets_more_rounds_up_to_a_limit(tmp_path, slow_slices, rounds):
+    rates = chain(repeat(0.5, slow_slices), repeat(1))
+    sides = {"Landed": (lambda _: Sample(1, 1), 1), CONTROL: (lambda _: Sample(next(rates), 1), 1)}
+    bench = Bench(None, tmp_path, is_quick=False, rounds=20, src=SRC, conditions={})
+    assert [len(samples) for samples in compare(bench, sides).values()] == [rounds, rounds]
 
 
 @pytest.mark.parametrize("name", FAST_PATHS)
